@@ -111,7 +111,7 @@ func distgearWarnOfTasks() {
 			return
 		}
 	}
-	print("distgear: DISTGEAR_HUB is not set, so each task runs the whole program by itself: pass the variable with srun --export=ALL, or set it empty if this is meant\n")
+	print("distgear: DISTGEAR_HUB is not set, so each task runs the whole program on its own: pass the variable with srun --export=ALL, or set it empty if this is intended\n")
 }
 
 // distgearWarnOfUnreadHub reports what looks like a hub for a server that runs alone.

@@ -201,7 +201,7 @@ func (c *Catalogue) CompareConstants(own *Constants, rules *Rules, hasJoined boo
 		case !isTaken && !hasJoined:
 			reasons = append(reasons, "the constant "+stored.Name+" is known to the state, and this build lacks it; keep it, or "+advice)
 		case isTaken && heirIsKnown == 0:
-			warnings = append(warnings, "this build lacks the constant "+stored.Name+takenBy(heir)+". That is right only if it is a new name for the same")
+			warnings = append(warnings, "this build lacks the constant "+stored.Name+takenBy(heir)+". That is correct only if it is a new name for the same")
 		}
 	}
 	return reasons, warnings

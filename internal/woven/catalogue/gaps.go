@@ -56,11 +56,11 @@ func (g Gap) Conflict(rules *Rules) string {
 	case g.Map != "":
 		return g.describe(g.Map) + "; list it in empty: to give them an empty map, or in added: if the code checks for nil" + g.adviceForRollback()
 	case g.IsForeign && g.IsNew:
-		return g.Name + " is new, and its module may not expect the zero that stored values have there; list it in added: if that is right"
+		return g.Name + " is new, and its module may not expect the zero that stored values have there; list it in added: if that is acceptable"
 	case g.IsForeign:
-		return g.describe("a zero") + ", which its module may not expect; list it in added: if that is right" + g.adviceForRollback()
+		return g.describe("a zero") + ", which its module may not expect; list it in added: if that is acceptable" + g.adviceForRollback()
 	case g.IsDropped:
-		return g.describe("a zero") + "; list it in added: if the code does not read it, or if zero is right" + g.adviceForRollback()
+		return g.describe("a zero") + "; list it in added: if the code does not read it, or if zero is correct" + g.adviceForRollback()
 	}
 	return ""
 }
@@ -70,7 +70,7 @@ func (g Gap) Warning(rules *Rules) string {
 	if rules.adds(g.Name) || g.Map != "" || g.IsDropped {
 		return ""
 	}
-	return g.describe("a zero") + "; if that is right, list it in added: to end this warning"
+	return g.describe("a zero") + "; if that is acceptable, list it in added: to end this warning"
 }
 
 func (g Gap) describe(zero string) string {

@@ -27,7 +27,7 @@ func reasonToOwn(f Field) string {
 	case t.holdsHandlers():
 		return "a collection of functions or connections"
 	case t.Kind == Struct && t.Origin == Dependency && t.leadsTo((*Type).isMachinery):
-		return "a " + t.PackageName + "." + t.Name + ", which is no plain container"
+		return "a " + t.PackageName + "." + t.Name + ", which is not a plain container"
 	}
 	return ""
 }

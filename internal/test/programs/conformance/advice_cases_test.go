@@ -77,7 +77,7 @@ func casesOfFindings() []adviceCase {
 			after: "a submit x -> queued; a kill; b status x ~> done",
 		},
 		{
-			scene: "deposits", settings: "roots: main.balanceMu main.balance", code: "private-queue", follow: "answer only after",
+			scene: "deposits", settings: "roots: main.balanceMu main.balance", code: "private-queue", follow: "respond only after",
 			after: "a deposit -> ok; a kill; b show -> 5",
 		},
 		{
@@ -270,7 +270,7 @@ func casesOfMessages() []adviceCase {
 		},
 		{
 			scene: "founder", settings: "roots: main.founders", before: "a show -> [a]; b show -> [a]", says: "starts with another value",
-			follow: "If that is right", after: "b show -> [a]",
+			follow: "If that is intended", after: "b show -> [a]",
 		},
 		{
 			scene: "guests", settings: "roots: main.invited main.guestsLetIn", before: "a enter a -> 1; b enter b -> 0", says: "starts with another value",
@@ -323,7 +323,7 @@ func casesOfMessages() []adviceCase {
 		},
 		{
 			scene: "optional", settings: "roots: main.downloaded main.startProfile", isDeployed: true, before: "a count",
-			says: "cannot answer from the state", follow: "name only roots", chosen: "roots: main.downloaded", after: countsTogether,
+			says: "cannot serve it from the state", follow: "name only roots", chosen: "roots: main.downloaded", after: countsTogether,
 		},
 		{
 			scene: "bound", settings: "roots: main.launches", before: "a note x -> a", says: "means nothing to any other build",
@@ -342,11 +342,11 @@ func casesOfMessages() []adviceCase {
 		{scene: "ambiguous", settings: "roots: store.Hits", says: "may mean", follow: "write one of these", after: countsTogether},
 		{
 			scene: "keyring", settings: "roots: main.keyringMu main.keyring", before: "a issue x -> 2; b issue y -> 3", says: "main.keyring starts with another value",
-			follow: "If that is right", after: "b issue z -> 4",
+			follow: "If that is intended", after: "b issue z -> 4",
 		},
 		{
 			scene: "tenants", settings: "roots: main.tenants", before: "a enter a -> 1; b enter b -> 0", says: "main.tenants starts with another value",
-			follow: "If that is right", after: "b enter a -> 2",
+			follow: "If that is intended", after: "b enter a -> 2",
 		},
 	}
 }

@@ -95,22 +95,22 @@ func TestCommands_StayAtHomeIfTheyMust(t *testing.T) {
 		script, message string
 		prepare         func(*apartRun)
 	}{
-		"path": {script: "ls /etc > /dev/null", message: "it names /etc, which lies in no folder of the setting common"},
-		"new":  {script: ": --out=../new", message: `it names \.\./new, which lies in no folder`},
+		"path": {script: "ls /etc > /dev/null", message: "it names /etc, which is outside the directories of the setting common"},
+		"new":  {script: ": --out=../new", message: `it names \.\./new, which is outside the directories`},
 		"host": {script: ": http://localhost:80", message: "would mean something else on another machine"},
-		"link": {"cat link", "it names link, which lies in no folder", func(r *apartRun) {
+		"link": {"cat link", "it names link, which is outside the directories", func(r *apartRun) {
 			must(t, os.Symlink("/dev/null", filepath.Join(r.homeDir, "link")))
 		}},
-		"glued link": {": -Ilink", "it names link, which lies in no folder", func(r *apartRun) {
+		"glued link": {": -Ilink", "it names link, which is outside the directories", func(r *apartRun) {
 			must(t, os.Symlink("/etc", filepath.Join(r.homeDir, "link")))
 		}},
-		"glued":     {script: ": -isystem/etc", message: "it names /etc, which lies in no folder"},
+		"glued":     {script: ": -isystem/etc", message: "it names /etc, which is outside the directories"},
 		"variable":  {":", "its variable OUT may mean something else", func(r *apartRun) { r.Env = append(r.Env, "ADDED=OUT=../new") }},
 		"long":      {script: ": " + strings.Repeat("a:", 2000), message: "its arguments are too long"},
-		"directory": {":", "its working directory / lies in no folder", func(r *apartRun) { r.Env = append(r.Env, "DIR=/") }},
+		"directory": {":", "its working directory / is outside the directories", func(r *apartRun) { r.Env = append(r.Env, "DIR=/") }},
 		"no common": {":", "commands has no effect without common", func(r *apartRun) { r.Common = nil }},
-		"no folder": {":", "common lists .*/nowhere, which is no folder on home's machine", func(r *apartRun) { r.Common = []string{"nowhere"} }},
-		"other folder": {":", "process 3 .* does not have home's folder " + ownMount, func(r *apartRun) {
+		"no folder": {":", "common lists .*/nowhere, which is not a directory on home's machine", func(r *apartRun) { r.Common = []string{"nowhere"} }},
+		"other folder": {":", "process 3 .* does not have home's directory " + ownMount, func(r *apartRun) {
 			r.Common = []string{ownMount}
 		}},
 		"other file": {": " + ownMount + "/data", ownMount + "/data is not as home sees it", func(r *apartRun) {

@@ -62,7 +62,7 @@ func TestCommon_AnotherFolderIsNotRead(t *testing.T) {
 	r.execute()
 	r.wantExit(0)
 	r.wantStdout(strings.Repeat(sum, 8))
-	r.wantStderr(`^distgear: process \d .* does not have home's folder ` + ownMount + `, so it reads those files through home.*\n$`)
+	r.wantStderr(`^distgear: process \d .* does not have home's directory ` + ownMount + `, so it reads those files through home.*\n$`)
 	r.wantDataSent(true)
 }
 

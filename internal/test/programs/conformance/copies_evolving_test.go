@@ -194,7 +194,7 @@ func keysCannotBeWidened(t *testing.T, r releases) {
 	narrow := r.first.start(t)
 	narrow.expect(t, "make", "ok")
 	narrow.expect(t, "number key", "ok")
-	r.widened.expectRefusal(t, "main.score is or lies in the key of a stored map")
+	r.widened.expectRefusal(t, "main.score is the key, or part of the key, of a stored map")
 }
 
 func countersCannotBeWidened(t *testing.T, r releases) {

@@ -272,7 +272,7 @@ func importedValuesGetEmptyMaps(t *testing.T, b gapBuilds) {
 func elementsNeedOneActiveCopy(t *testing.T, b gapBuilds) {
 	b.first.start(t).expect(t, "members 3", "ok")
 	b.listed.expectForetoldRefusal(t, "main.member.roles is new")
-	b.listed.withEmpty("main.member.roles").expectForetoldRefusal(t, "lies within the elements of a map[string]main.member", "set active: one")
+	b.listed.withEmpty("main.member.roles").expectForetoldRefusal(t, "is inside the elements of a map[string]main.member", "set active: one")
 }
 
 func elementsGetEmptyMaps(t *testing.T, b gapBuilds, members int) {

@@ -21,7 +21,7 @@ func TestCopies_ReportWhatTheyWouldLose(t *testing.T) {
 		"slow":       "main.work (main.go:42) has taken a value from a shared queue",
 		"compute":    "main.mark (main.go:77) removes an entry that its goroutine has added",
 		"skip":       "main.mark (main.go:77) removes an entry that its goroutine has added",
-		"background": "changes the state in the background, after its request has been answered",
+		"background": "changes the state in the background, after the response to its request was sent",
 		"exit":       "this copy ends without SIGTERM or SIGINT",
 	} {
 		run(command, func(t *testing.T, s copiedServer) {

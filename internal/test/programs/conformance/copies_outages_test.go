@@ -142,14 +142,14 @@ func (c *chaos) awaitStandstill() {
 func (c *chaos) awaitReadyCopies() {
 	c.awaitRecovery()
 	for i, b := range c.steady {
-		b.stderr.await(c.t, "this copy goes on")
+		b.stderr.await(c.t, "this copy continues")
 		testkit.Eventually(c.t, "a copy is ready", func() bool { status, _ := probe(c.probes[i]); return status == http.StatusOK })
 	}
 }
 
 func (b *bankCopy) awaitStandstill() {
 	awaitStop(b.t, b.server)
-	b.stderr.await(b.t, "this copy stands still and waits")
+	b.stderr.await(b.t, "this copy pauses and waits")
 }
 
 // probe asks a copy whether it is ready. The status is 0 if the request fails.

@@ -94,7 +94,7 @@ func anEndlessTurnIsSplit(t *testing.T, s copiedServer) {
 	c := s.start(t)
 	c.expect(t, "endless", "ok")
 	c.kill(t)
-	if text := c.stderr.String(); !strings.Contains(text, "all answers have waited for main.handle.func1") {
+	if text := c.stderr.String(); !strings.Contains(text, "all responses have waited for main.handle.func1") {
 		t.Errorf("the copy has said %q", text)
 	}
 	s.start(t).expect(t, "read", "99 0")

@@ -102,7 +102,7 @@ func TestInheriting_AFrozenHeirIsReplaced(t *testing.T) {
 
 			heir.send("admit 400")
 			frozen.signal(-frozen.pid, syscall.SIGCONT)
-			frozen.expectExit(protocol.ExitFatal, "stood still for longer than its lease")
+			frozen.expectExit(protocol.ExitFatal, "was paused for longer than its lease")
 			if got := heir.answer(); got == "ok" {
 				t.Error("the heir has answered after it was replaced")
 			}

@@ -244,7 +244,7 @@ func aKillerIsParked(t *testing.T, s copiedServer) {
 
 	for range 2 {
 		c = s.withEnv("FAULT=panic").start(t)
-		c.stderr.await(t, "main.stayPoisoned.defer-poison has killed its heirs, and is parked (1 in all)")
+		c.stderr.await(t, "main.stayPoisoned.defer-poison has crashed the copies that ran it, and is parked (1 in all)")
 		c.awaitAnswer(t, "names", "[bad]")
 		c.kill(t)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // namesLoss matches the messages with which a program may end after a loss.
-var namesLoss = regexp.MustCompile(`was lost, and with it|of another process; |cannot go on in another process`)
+var namesLoss = regexp.MustCompile(`was lost, and with it|of another process; |cannot resume in another process`)
 
 // awaitsFinalizers matches the programs that wait for finalizers or cleanups. Those of a lost member never run.
 var awaitsFinalizers = regexp.MustCompile(`cleanup|finalizer|^collection$`)

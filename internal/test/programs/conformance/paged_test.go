@@ -57,7 +57,7 @@ func TestPaged_FullDisk(t *testing.T) {
 		r.quota, r.Stderr = 10e6, onWrite(func() { r.host.SetQuota(0) })
 		r.execute()
 		r.wantExit(0)
-		r.wantStderr(`paged maps wait until the hub has room.*full`)
+		r.wantStderr(`paged maps wait until the hub has space.*full`)
 	})
 }
 

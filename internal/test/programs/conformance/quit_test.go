@@ -24,7 +24,7 @@ func TestQuit_PrintsAllProcesses(t *testing.T) {
 		stacks = `\):\n\n(?:(?:[^d\n].*)?\n)*main\.waitForEver\((?s:.*)` // before the next heading
 		second = `\Adistgear: the goroutines of process 2 \(.*` + stacks
 		third  = `distgear: the goroutines of process 3 \(.*` + stacks
-		silent = `distgear: process 3 \(.*\) has not answered, so its goroutines are missing\n\n`
+		silent = `distgear: process 3 \(.*\) has not responded, so its goroutines are missing\n\n`
 		home   = `distgear: the goroutines of process 1 \(.*\):\n\nSIGQUIT: quit\n(?s:.*)main\.waitForEver\(`
 	)
 	for name, want := range map[string]string{"all answer": second + third + home, "one is stopped": second + silent + home} {
@@ -45,7 +45,7 @@ func TestQuit_PrintsAllProcesses(t *testing.T) {
 					r.wantStderr(want)
 					return
 				}
-				r.wantStderr(`has not answered|home is stuck`)
+				r.wantStderr(`has not responded|home is stuck`)
 			}
 		})
 	}

@@ -17,7 +17,7 @@ func TestRefusals_NameTheirReason(t *testing.T) {
 		"ticker":  `main\.go:\d+\) uses the channel of a timer or ticker of another process; keep this goroutine at home`,
 		"weak":    `main\.go:\d+\) uses a weak pointer of another process; keep this goroutine at home`,
 		"channel": `main\.go:\d+\) uses a type that package reflect has made of another process`,
-		"roots":   `main\.go:\d+\) calls x509\.SetFallbackRoots after goroutines have travelled`,
+		"roots":   `main\.go:\d+\) calls x509\.SetFallbackRoots after goroutines have migrated`,
 		"close":   `(?s)probably has a race.*panic: close of closed channel`,
 		"RUnlock": `fatal error: sync: RUnlock of unlocked RWMutex`,
 		"Unlock":  `fatal error: sync: Unlock of unlocked RWMutex`,

@@ -72,10 +72,10 @@ func TestSmall_ALossAmidABurst(t *testing.T) {
 	t.Parallel()
 	for scene := range smallScenes {
 		t.Run(scene+" loss/together", func(t *testing.T) {
-			wantMishap(t, scene, "loss", "was lost; the program goes on", func(r *apartRun) { r.run.execute() })
+			wantMishap(t, scene, "loss", "was lost; the program continues", func(r *apartRun) { r.run.execute() })
 		})
 		t.Run(scene+" loss/apart", func(t *testing.T) {
-			wantMishap(t, scene, "loss", "was lost; the program goes on", (*apartRun).execute)
+			wantMishap(t, scene, "loss", "was lost; the program continues", (*apartRun).execute)
 		})
 	}
 }
@@ -203,5 +203,5 @@ func TestSmall_AlwaysBreaksOffNoBurst(t *testing.T) {
 	r.execute()
 	r.wantExit(0)
 	r.wantStdout("2000\n")
-	r.wantStderr("was lost; the program goes on")
+	r.wantStderr("was lost; the program continues")
 }

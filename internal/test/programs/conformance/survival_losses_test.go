@@ -83,7 +83,7 @@ func TestSurvival_TheLimitOfLossesIsASetting(t *testing.T) {
 			l := r.goLive()
 			l.readNumber()
 			l.finisher()
-			if lost := strings.Count(r.stderr.String(), "was lost; the program goes on"); lost != limit {
+			if lost := strings.Count(r.stderr.String(), "was lost; the program continues"); lost != limit {
 				r.fatalf("%d members were lost, want %d", lost, limit)
 			}
 		})

@@ -355,8 +355,8 @@ func TestSurvival_ThreeLosses(t *testing.T) {
 					r.fatalf("a member has outlived the task")
 				}
 
-				r.wantStderr(sceneWorker + ` goes on at home, since it has lost as many members at the same point as the setting losses allows: 3`)
-				if lost := strings.Count(r.stderr.String(), "was lost; the program goes on"); lost != 3 {
+				r.wantStderr(sceneWorker + ` continues at home, since it has lost as many members at the same point as the setting losses allows: 3`)
+				if lost := strings.Count(r.stderr.String(), "was lost; the program continues"); lost != 3 {
 					r.fatalf("%d members were lost, want 3", lost)
 				}
 			})

@@ -182,7 +182,7 @@ func (c *dgCommand) describe(attr *ProcAttr) (obstacle string) {
 	}
 	folder, everywhere := syscall.DGFolderOf(resolved, &status)
 	if folder == nil {
-		return "its working directory " + resolved + " lies in no folder of the setting common"
+		return "its working directory " + resolved + " is outside the directories of the setting common"
 	}
 	c.dir = everywhere
 
@@ -238,7 +238,7 @@ func (c *dgCommand) describeStream(i int, f *File) (obstacle string) {
 	case i == 0:
 		folder, everywhere := syscall.DGFolderOf(syscall.DGPathOf(fd), &s.status)
 		if folder == nil || !syscall.DGStampOf(everywhere).Matches(syscall.DGStampOfStatus(&s.status)) {
-			return "its input " + f.Name() + " lies in no folder of the setting common"
+			return "its input " + f.Name() + " is outside the directories of the setting common"
 		}
 		s.way, s.path = dgFileStream, everywhere
 		s.offset, _ = syscall.Seek(fd, 0, 1)
@@ -360,11 +360,11 @@ func (n *dgNeeds) addPath(path string, seen map[string]bool) (obstacle string) {
 
 	switch {
 	case folder == nil:
-		return "lies in no folder of the setting common"
+		return "is outside the directories of the setting common"
 	case !file.stamp.IsFolder() && !file.stamp.IsRegular():
 		return "is a pipe, socket or device"
 	case file.rights&syscall.DGMayWrite != 0 && !folder.IsMarked:
-		return "may be each machine's own, since home could not write to " + member.CommonFolders[folder.Index] + "; list a folder in common to which it can"
+		return "may be each machine's own, since home could not write to " + member.CommonFolders[folder.Index] + "; list a directory in common to which it can write"
 	}
 
 	n.files = append(n.files, file)
@@ -381,7 +381,7 @@ func (n *dgNeeds) addMissingTop(path string) (obstacle string) {
 		return ""
 	}
 	if syscall.DGRightsHere("/", syscall.DGMayWrite) != 0 {
-		return "lies in no folder of the setting common"
+		return "is outside the directories of the setting common"
 	}
 	n.files = append(n.files, dgNamedFile{path: dgTopOf(path)}) // the member may have more rights
 	return ""

@@ -302,7 +302,7 @@ func dgTryLease(fd int) error {
 // To watch the command's group would miss those that have left it, and wait for those that write elsewhere.
 func dgAwaitWriters(f *File) {
 	for !dgHappensWithin(10*time.Second, func() bool { return dgTryLease(f.pfd.Sysfd) != syscall.EAGAIN }) {
-		member.Warn("a command has ended on another machine, but Wait goes on while processes that it has started have its output open; " +
+		member.Warn("a command has ended on another machine, but Wait blocks while processes that it has started have its output open; " +
 			"if they are meant to stay, remove it from commands")
 	}
 }
@@ -438,7 +438,7 @@ func (h *dgHosted) release() {
 	if h.status.Signaled() || syscall.Kill(-h.pid, 0) != nil { // a group that was killed may still have zombies
 		h.lifeline.Close()
 	} else {
-		member.Warn("a command has left processes behind on another machine, where they are killed when the program ends; " +
+		member.Warn("a command has left processes running on another machine, where they are killed when the program ends; " +
 			"let it wait for them, or remove it from commands")
 	}
 	member.DismissCommand(h.repeats)

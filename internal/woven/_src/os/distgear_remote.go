@@ -100,7 +100,7 @@ func (c *dgCommand) startInMember(process uint32) bool {
 			}
 		case dgNotThisKind:
 			member.RefuseMachine(process, c.kind)
-			c.refusal = member.DescribeProcess(process) + " does not have home's folder, or is leaving"
+			c.refusal = member.DescribeProcess(process) + " does not have home's directory, or is leaving"
 			if reason != "" {
 				c.refusal = member.DescribeProcess(process) + " does not run the command " + c.line.Name + ": " + reason
 				member.Warn(c.refusal)
@@ -248,7 +248,7 @@ func (c *dgCommand) awaitFiles(process uint32, r *protocol.Reader) {
 		for pause := time.Millisecond; left != f.stamp && !dgShows(f, left); pause = min(2*pause, time.Second) {
 			if time.Now().After(deadline) {
 				member.FailForCommand("the command " + c.line.Name + " has changed " + f.path + " in " + member.DescribeProcess(process) +
-					", and home does not see that; list only folders in common that all machines mount")
+					", and home does not see that; list only directories in common that all machines mount")
 			}
 			time.Sleep(pause)
 		}

@@ -46,7 +46,7 @@ func dgPrepareCommonFolders() {
 			err = ENOTDIR
 		}
 		if err != nil {
-			member.Warn("common lists " + name + ", which is no folder on home's machine: " + err.Error())
+			member.Warn("common lists " + name + ", which is not a directory on home's machine: " + err.Error())
 			continue
 		}
 
@@ -203,8 +203,8 @@ func DGSeesFolder(index int) (sees bool) {
 	sees = own.IsFolder() && own.inode == before.inode && before.changed <= own.changed && own.changed <= after.changed
 
 	if !sees {
-		member.Warn(member.DescribeProcess(runtime.DGProcess) + " does not have home's folder " + name +
-			", so it reads those files through home and runs no commands on them; mount the folder there, or remove it from common")
+		member.Warn(member.DescribeProcess(runtime.DGProcess) + " does not have home's directory " + name +
+			", so it reads those files through home and runs no commands on them; mount the directory there, or remove it from common")
 	}
 	member.Exclusively(func() {
 		if dgSeen == nil {

@@ -108,7 +108,7 @@ func (fd *FD) dgSave() (state []byte, refusal string) {
 	case s == nil || s.path == "":
 		return nil, ""
 	case s.listing == dgPartlyListed:
-		return nil, ", a folder that it has listed in part"
+		return nil, ", a directory that it has listed in part"
 	}
 
 	position, isKnown := s.position()

@@ -19,7 +19,7 @@ func (*answerGate) WarnOfHang(hang member.Hang) {
 	case member.HangsAtReceive:
 		wait = "at a channel of a copy that has ended, and hangs if only that copy would have sent on it or closed it"
 	case member.HangsForReply:
-		wait = "for the reply to a value that lies in a channel of a copy that has ended, from which no other copy receives"
+		wait = "for the reply to a value that is in a channel of a copy that has ended, from which no other copy receives"
 	}
 
 	warnOnce(image.DescribeCaller() + " has waited 5 s " + wait + adviceForHangs)

@@ -66,14 +66,14 @@ func (g *answerGate) GathersAnswers() bool { return g.gathering.IsRecent(runtime
 
 // WarnOfLongTurn implements member.Guard.
 func (*answerGate) WarnOfLongTurn(place string) {
-	warnOnce("all answers have waited for " + place + ", which has changed the state without a lock in the roots, and has not blocked since. " +
+	warnOnce("all responses have waited for " + place + ", which has changed the state without a lock in the roots, and has not blocked since. " +
 		"Its changes are stored in parts until it blocks; to avoid both, make the change under such a lock")
 }
 
 // WarnOfLongHold implements member.Guard.
 func (*answerGate) WarnOfLongHold() {
 	warnOnce("a goroutine has waited over a second for a lock between two changes that inherit: keeps together. " +
-		"This copy stores them apart, so its death just then can leave a registration behind. " +
+		"This copy stores them apart, so it can leave a stale registration if it dies between them. " +
 		"That happens if the lock's holder is slow or lost, or if copies take two locks one after the other in opposite orders; " +
 		"use one order or one lock; or set active: one")
 }

@@ -82,7 +82,7 @@ func (b *dutyBook) record(d *duty) {
 		member.Hold(false) // the caller ends that one next, and no commit may have both
 	} else if hadGap {
 		warnOnce(image.DescribeCaller() + " is reached after its goroutine has changed the state and then waited or worked for long. If that change needs this statement, " +
-			"a death in between leaves it behind; `distgear check` names the entry of inherit: with since that prevents that")
+			"the change stays in the state if the copy dies in between; `distgear check` names the entry of inherit: with since that prevents that")
 	}
 	d.moveTo(b.tableFor(d))
 	noteChangeOfDuty()

@@ -107,7 +107,7 @@ func (c *copyState) joinOrRefuseToServe() {
 		c.joinAfterStartUp(true)
 	}
 	if !c.joining {
-		member.End(protocol.ExitRefused, "distgear: a client has come, and this copy cannot answer from the state that "+
+		member.End(protocol.ExitRefused, "distgear: a client has come, and this copy cannot serve it from the state that "+
 			runtime.DGSetting(protocol.EnvMustJoin)+" names: "+c.whyNotJoined()+"\n"+
 			"\tname only roots that the server makes before it serves; if one is meant to come later, name that moment with join: in distgear.yaml\n")
 	}

@@ -65,7 +65,7 @@ func conflictOfEmptyMaps(field string, owner *abi.Type) string {
 }
 
 func describeMapOfStructs(field, mapType string) string {
-	return field + " is listed in empty:, and lies within the elements of a " + mapType + ", which only a single active copy can fill; " +
+	return field + " is listed in empty:, and is inside the elements of a " + mapType + ", which only a single active copy can fill; " +
 		"set active: one, or make the map in your code where it is nil and move the entry to added:"
 }
 

@@ -198,7 +198,7 @@ func (m memory) innermost(offset uintptr) spot {
 func (m memory) addressOfSpot(s spot) uint64 {
 	if uint64(s.within) >= s.Span() {
 		fail(image.DescribeCaller() + " shares a pointer into the middle of " + s.FullName() +
-			", where no shared field lies; list " + s.FullName() + " in shared: in distgear.yaml, and not in own:; or point to the whole of it")
+			", where there is no shared field; list " + s.FullName() + " in shared: in distgear.yaml, and not in own:; or point to the whole of it")
 	}
 	return s.Address(m.elements, s.value, uint64(s.within))
 }

@@ -67,7 +67,7 @@ func refuseUnlockedChange(o *member.Object, offset, pc uintptr) {
 		// The copy has joined, so the state has the field, and would refuse a build that merely lists it in own.
 		advice += "\tIf clients may get another value from each copy, as with a statistic, list " + what + " in own: and in dropped:.\n"
 	}
-	fail(where + " changes " + what + ", and holds no lock of all copies for writing. The change has reached nobody.\n" + advice +
+	fail(where + " changes " + what + ", and holds no lock of all copies for writing. The change has not reached any other copy or client.\n" + advice +
 		"\tIf one goroutine owns the state without a lock, set active: one in distgear.yaml, because otherwise each copy has that goroutine.")
 }
 

@@ -197,7 +197,7 @@ func (p *parkingLot) report() {
 	p.hasNews = false
 
 	for site, count := range p.killers {
-		warnOnce("inherited work of " + site + " has killed its heirs, and is parked (" + lite.Decimal(count) + " in all). " +
+		warnOnce("inherited work of " + site + " has crashed the copies that ran it, and is parked (" + lite.Decimal(count) + " in all). " +
 			"The next build that inherits it tries again; to discard it, list " + site + " in dropped: in distgear.yaml")
 	}
 	for site, count := range p.unknown {

@@ -18,7 +18,7 @@ var checkDebt int
 // every Unlock.
 func (*server) Check() {
 	answers.check()
-	member.Require(queries.answered+uint64(len(queries.open)) == queries.sent, "a query about a lazy map is neither open nor answered")
+	member.Require(queries.answered+uint64(len(queries.open)) == queries.sent, "a query about a lazy map is neither open nor resolved")
 
 	// Between the frames of an update a map may have its new length, and not all its news.
 	checkDebt = max(checkDebt-stepsPerRelease, 0)
@@ -37,16 +37,16 @@ func (*server) Check() {
 
 func (g *answerGate) check() {
 	member.Require(g.confirmed <= g.sent && g.sent <= g.finished, "the hub has confirmed a change that was not sent")
-	member.Require(g.mustWait.Load() || g.confirmed == g.finished, "answers may leave ahead of a change")
+	member.Require(g.mustWait.Load() || g.confirmed == g.finished, "responses may be sent ahead of a change")
 }
 
 // check returns the number of its steps.
 func (b *dutyBook) check() (steps int) {
 	for _, t := range b.tables {
-		member.Require(t.Owner == thisCopy.number, "a copy writes a table of duties that is not its own")
-		member.Require(t.remaining >= 0, "more duties have left a table than it had")
+		member.Require(t.Owner == thisCopy.number, "a copy writes a table of inherited work that is not its own")
+		member.Require(t.remaining >= 0, "more items of inherited work have left a table than it had")
 		for _, d := range t.changed {
-			member.Require(d.table != t || !d.hasEnded || shutdown.signal != 0, "a duty that has ended is about to be stored")
+			member.Require(d.table != t || !d.hasEnded || shutdown.signal != 0, "inherited work that has ended is about to be stored")
 		}
 		steps += len(t.changed)
 	}
@@ -60,7 +60,7 @@ func (q *timerQueue) check() (steps int) {
 		member.Require(!d.hasEnded && !d.HasFired, "a timer is queued that has fired or was stopped")
 	}
 	for t, d := range q.ofState {
-		member.Require(d.Timer == t && !d.hasEnded && !d.HasFired, "a Reset would use a duty that is over")
+		member.Require(d.Timer == t && !d.hasEnded && !d.HasFired, "a Reset would use inherited work that is over")
 	}
 	return len(q.queue) + len(q.ofState)
 }
@@ -97,7 +97,7 @@ func (m *lazyMap) check() {
 // checkEntry leaves out the digest of a key with a zone, which gets its identity only with its commit.
 func (m *lazyMap) checkEntry(identity string, e *cachedEntry) {
 	m.require(e.identity == identity && m.cache.isChained(e), "a cached entry cannot be found by its key")
-	m.require(e.pinnedUntil <= queries.sent || e.pinnedUntil == inOpenStep && len(m.changed) > 0, "an entry stays pinned for ever")
+	m.require(e.pinnedUntil <= queries.sent || e.pinnedUntil == inOpenStep && len(m.changed) > 0, "an entry stays pinned forever")
 	m.require(!m.missing[identity], "a key is cached, and listed as missing")
 	m.require(e.element == nil || e.hasZone || m.digests.mayHave(identity), "its digests lack one of its keys")
 }

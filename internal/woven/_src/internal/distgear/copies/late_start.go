@@ -106,7 +106,7 @@ func (*answerGate) FinishingStep() {
 		}
 		if callers := r.replacersOfStoredValue(); callers != nil {
 			fail("start-up changes the state after this copy has joined: it makes the root " + r.source + ", which would replace the stored one. " +
-				"The change has reached nobody; " + adviseJoin(describeFunctions(callers), nil))
+				"The change has not reached any other copy or client; " + adviseJoin(describeFunctions(callers), nil))
 		}
 	}
 }

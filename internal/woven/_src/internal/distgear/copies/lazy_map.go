@@ -243,7 +243,7 @@ func (m *storedMap) applyStale(mapType []byte, length uint64, keys []byte) {
 
 func (m *storedMap) refuseRace() {
 	name, _ := runtime.DGTypeName(m.Type())
-	fail("concurrent map writes: this copy and another have changed a " + name + " at once; guard it with a lock that is reachable from the roots")
+	fail("concurrent map writes: this copy and another have changed a " + name + " concurrently; guard it with a lock that is reachable from the roots")
 }
 
 func (m *lazyMap) invalidate(identity string, exists bool) {

@@ -177,7 +177,7 @@ func (c *copyState) leave() {
 	for _, r := range c.roots {
 		if channel := r.channel(); !c.joining && channel != nil && len(*(*chan struct{})(unsafe.Pointer(&channel))) > 0 {
 			fail("this copy ends before it has joined the others, so what it has sent on " + r.source +
-				" reaches nobody; name an earlier moment with join: in distgear.yaml")
+				" is never received; name an earlier moment with join: in distgear.yaml")
 		}
 	}
 }
@@ -308,7 +308,7 @@ func (c *copyState) awaitJoin() {
 func warnOfEventLoop() {
 	accepts := runtime.DGLinksFunction("golang.org/x/sys/unix.Accept")
 	if accepts || runtime.DGLinksFunction("syscall.EpollWait") || runtime.DGLinksFunction("golang.org/x/sys/unix.EpollWait") {
-		warnOnce("this program can serve clients by raw system calls. Such answers do not wait for the hub, so they may be stale, or their cause lost")
+		warnOnce("this program can serve clients by raw system calls. Such responses do not wait for the hub, so they may be stale, or their cause lost")
 	}
 }
 

@@ -51,6 +51,6 @@ func warnOfOtherLocalZone(f catalogue.Fact) {
 
 	if other := names.EarlierLocalZone(localZone.entry, &upgradeRules); other != "" {
 		warnOnce("this copy has another local time zone than an earlier one, and the state has times in time.Local. They show other hours " +
-			"here, and equal times may be two keys of a map; give all copies the same TZ, or list " + other + " in dropped: if the change is meant")
+			"here, and equal times may be two keys of a map; give all copies the same TZ, or list " + other + " in dropped: if the change is intended")
 	}
 }

@@ -29,7 +29,7 @@ func (*answerGate) WarnOfLoneValue(place string) {
 func (copyHalf) WarnOfGhost() {
 	if !hasWarnedOfGhost && !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
 		warnOnce(image.DescribeCaller() + " removes an entry that its goroutine has added to the state in the same request. If this copy dies in between, " +
-			"the entry stays for ever; defer the removal, and list it in inherit: in distgear.yaml")
+			"the entry stays forever; defer the removal, and list it in inherit: in distgear.yaml")
 	}
 	hasWarnedOfGhost = true
 }
@@ -43,7 +43,7 @@ func warnOfChangeAtHangUp() {
 	hasWarnedOfGhost = true
 	if !acceptsAny("ghost-entries") && !acceptsAny("deferred-removal") {
 		warnOnce(image.DescribeCaller() + " changes the state because a client has hung up. If this copy dies, that never happens for its clients, " +
-			"so their entries stay for ever; defer the change in a goroutine of the connection, and list it in inherit: in distgear.yaml")
+			"so their entries stay forever; defer the change in a goroutine of the connection, and list it in inherit: in distgear.yaml")
 	}
 }
 
@@ -126,7 +126,7 @@ func warnOfBackgroundChange() {
 
 	hasWarnedOfBackground = true
 	if !acceptsAny("lost-goroutine") && !acceptsAny("lost-timer") {
-		warnOnce(image.Describe(runtime.DGCurrentHolder().Start()) + " changes the state in the background, after its request has been answered. " +
+		warnOnce(image.Describe(runtime.DGCurrentHolder().Start()) + " changes the state in the background, after the response to its request was sent. " +
 			"If this copy dies first, that change never happens; if clients depend on it, note the work in the state before the response, and retry what stays unfinished")
 	}
 }

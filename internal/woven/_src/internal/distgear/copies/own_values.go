@@ -151,7 +151,7 @@ func (m memory) warnOfUnnamedService() {
 		}
 	}
 	warnOnce("this copy stores " + resources.OfType(typeinfo.QualifiedName(t)).Service + ", because inherited work or data leads to it. " +
-		"Its locks become shared, and an heir finds its files and connections closed; keep it in a package-level variable " +
+		"Its locks become shared, and a successor finds its files and connections closed; keep it in a package-level variable " +
 		"or in a field of a root from the start, so that each copy uses its own")
 }
 

@@ -208,5 +208,5 @@ func (f *spineField) warnOfReplacement(holder *spineField) {
 		remedy = "It stays shared although it is in settings, because this copy has generated a part of it."
 	}
 	warnOnce(f.name + " starts with another value than in the first copy, and the stored one replaces it.\n" +
-		"\tIf that is right, list " + f.name + " in shared: in distgear.yaml.\n\t" + remedy)
+		"\tIf that is intended, list " + f.name + " in shared: in distgear.yaml.\n\t" + remedy)
 }

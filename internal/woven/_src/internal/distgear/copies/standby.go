@@ -230,6 +230,6 @@ func AwaitRole() {
 // WarnOfUnforwarded reports a socket that is no stream listener. The caller does not hold the lock.
 func WarnOfUnforwarded(network, address string) {
 	member.Lock()
-	warnOnce("a standby does not forward what comes to " + network + " " + address + "; send that to the copy whose probe answers /active with 200")
+	warnOnce("a standby does not forward what comes to " + network + " " + address + "; send that to the copy whose probe responds to /active with 200")
 	member.Unlock()
 }

@@ -255,7 +255,7 @@ func shareForPointer(p unsafe.Pointer, to pointee, isOfSlice bool) *member.Objec
 	case v == nil:
 	case v.HasName():
 		fail(image.DescribeCaller() + " shares a pointer to the variable " + v.Name +
-			", of which each copy has its own, and which is no constant; add " + v.Name + " to roots: in distgear.yaml")
+			", of which each copy has its own, and which is not a constant; add " + v.Name + " to roots: in distgear.yaml")
 	default:
 		judgeNewData(p)
 		return to.share(p, false)

@@ -103,7 +103,7 @@ func (x *wideningSet) conflictOfKey(t *abi.Type) string {
 		return ""
 	}
 	if x.owners[storedName(t)] {
-		return storedName(t) + " is or lies in the key of a stored map, and has wider numbers in this build; leave it as it was, and store new values under another name"
+		return storedName(t) + " is the key, or part of the key, of a stored map, and has wider numbers in this build; leave it as it was, and store new values under another name"
 	}
 
 	switch t.Kind() {

@@ -119,11 +119,11 @@ func (s *site) why() string {
 	case s.Spread:
 		return "It is dealt out to all processes in turn, because the setting spread names it."
 	case inMembers && s.Arrived() == 0:
-		return "It is started in members, and travels on only if another process is idle."
+		return "It is started in members, and migrates further only if another process is idle."
 	case inMembers && placer.Resting:
-		return "It has travelled, but the members take no work for now, because moving data and locks costs more than their work gains."
+		return "It has migrated, but the members take no work for now, because moving data and locks costs more than their work gains."
 	case inMembers:
-		return "It travels, because its goroutines waited for a processor while a member was idle."
+		return "It migrates, because its goroutines waited for a processor while a member was idle."
 	case len(peers.ready) == 0:
 		return "It stays at home, because the run has no member."
 	}

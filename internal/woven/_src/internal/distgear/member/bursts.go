@@ -652,7 +652,7 @@ func checkBursts() {
 	require(bursts.addingTo == nil, "an addition is unfinished")
 	for _, b := range bursts.open {
 		require(b.isOpen && !b.task.done, "a burst is listed, and has ended")
-		require(runtime.DGCheckpoints || b.IsDue.Load(), "a burst goes on during a pause")
+		require(runtime.DGCheckpoints || b.IsDue.Load(), "a burst continues during a pause")
 		if len(b.uses) == 0 {
 			continue
 		}

@@ -149,7 +149,7 @@ func (a *anywhereState) prepare() {
 	}
 
 	for _, entry := range unmatched {
-		warn("c-anywhere lists " + entry + ", which is no package of the program that calls C; give its import path, or main")
+		warn("c-anywhere lists " + entry + ", which is not a package of the program that calls C; give its import path, or main")
 	}
 }
 

@@ -36,7 +36,7 @@ func (upperHalf) UseC() {
 // everywhere.
 func (c *confinement) readLayoutOfC() {
 	if runtime.DGUsesC && c.reason == "" && !runtime.DGKnowsVariablesOfC() {
-		c.reason = "the linker has put C's variables among Go's, where DistGear cannot tell them apart; build with -ldflags=-linkmode=external"
+		c.reason = "the linker has put C's variables among Go's, where DistGear cannot distinguish them; build with -ldflags=-linkmode=external"
 	}
 }
 

@@ -116,7 +116,7 @@ func CallHome(what string, f func()) {
 	}
 }
 
-const usedOwnDatabase = "used a database in a local folder"
+const usedOwnDatabase = "used a database in a local directory"
 
 // BeforeOwnDatabase precedes a member's opening of a database in a local folder. The caller does not hold the lock, and
 // may be at home afterwards.
@@ -126,7 +126,7 @@ func BeforeOwnDatabase() {
 	// A driver in C would send the goroutine home, and by then it could not go.
 	withFamily(func(t *task, _ *family) {
 		if runtime.DGUsesC && !anywhere.isSet() && t.takesBackFiles() {
-			t.site.keepAtHome("it uses a database in a local folder, whose driver may need C")
+			t.site.keepAtHome("it uses a database in a local directory, whose driver may need C")
 			t.startAgainIn(protocol.Home)
 		}
 	})

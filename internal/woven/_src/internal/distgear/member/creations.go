@@ -198,7 +198,7 @@ func (book *creationBook) forget(number uint64) {
 }
 
 func (file *tentativeFile) failForUse() {
-	fail("a goroutine of " + describeProcess(file.member) + " cannot go on from its checkpoint: it has created the file " + file.path +
+	fail("a goroutine of " + describeProcess(file.member) + " cannot resume from its checkpoint: it has created the file " + file.path +
 		", which something else has used since; keep this goroutine at home, with -home " + file.place)
 }
 

@@ -96,14 +96,14 @@ func (t *commandTally) table() string {
 	case t.here.commands == 0, !t.isListed && t.away.commands > 0:
 	case !t.isListed:
 		text += "distgear:   limit    the setting commands does not list it, so it runs on home's machine\n" +
-			"distgear:   change   if all machines mount its files, list it in commands, and their folder in common\n"
+			"distgear:   change   if all machines mount its files, list it in commands, and their directory in common\n"
 	case t.obstacle != "":
 		text += "distgear:   limit    " + t.obstacle + "\n"
 	case !children.machines.HasOthers():
 		text += "distgear:   limit    all processes were started together, so it has no other machine\n"
 	case t.away.commands == 0:
 		text += "distgear:   limit    no other machine was less busy than home's when it started\n" +
-			"distgear:   change   run one for each of runtime.GOMAXPROCS(0) at once\n"
+			"distgear:   change   run one for each of runtime.GOMAXPROCS(0) concurrently\n"
 	}
 	return text
 }
@@ -128,7 +128,7 @@ func otherTables() (text string) {
 		text += "distgear: tests with t.Parallel\n" +
 			"distgear:   ran      " + lite.Decimal(parallelTests) + " at home, 0 in members\n" +
 			"distgear:   limit    package testing starts them, and keeps its flags, its output and its running tests at home\n" +
-			"distgear:   change   let a test compute in goroutines that it starts itself, which may travel\n"
+			"distgear:   change   let a test compute in goroutines that it starts itself, which may migrate\n"
 	}
 	return text
 }

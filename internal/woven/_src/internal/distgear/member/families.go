@@ -232,7 +232,7 @@ func (f *family) reasonOfExposure() string {
 	case f.live > 1:
 		return hasRelatives
 	}
-	return "DistGear cannot tell its writes from those of another goroutine of its process, as with assembly"
+	return "DistGear cannot distinguish its writes from those of another goroutine of its process, as with assembly"
 }
 
 // listSeenFamilies adds to the draft the families that have become exposed, and takes out their checkpoints.

@@ -19,7 +19,7 @@ func sendFarewell() {
 // reportLoss handles a Left at home. The hub sends End in its place if the program cannot go on.
 func (p *roster) reportLoss(process uint32) {
 	if settings.losses && lite.Contains(p.ready, process) && !lite.Contains(p.farewells, process) {
-		runtime.DGWriteMessage([]byte("distgear: " + describeProcess(process) + " was lost; the program goes on\n"))
+		runtime.DGWriteMessage([]byte("distgear: " + describeProcess(process) + " was lost; the program continues\n"))
 	}
 	p.farewells = lite.Without(p.farewells, process)
 }

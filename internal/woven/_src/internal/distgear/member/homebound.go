@@ -72,7 +72,7 @@ func (upperHalf) OnlyThisProcess(function string) {
 		return // each copy makes its own settings
 	}
 	if table.hasVariables || inMember {
-		fail(image.DescribeCaller() + " calls " + function + " after goroutines have travelled; call it before the first go statement")
+		fail(image.DescribeCaller() + " calls " + function + " after goroutines have migrated; call it before the first go statement")
 	}
 	homebound.keepProgram("the program calls " + function + ", which holds for one process only")
 }

@@ -226,7 +226,7 @@ func (c *channel) check() {
 		c.checkOffers()
 		return
 	}
-	t.require(t.held < mayWrite || c.needs()&c.meets() == 0, "a goroutine waits, and could go on")
+	t.require(t.held < mayWrite || c.needs()&c.meets() == 0, "a goroutine waits, and could continue")
 	t.require(c.senders.visitors+c.receivers.visitors+len(c.offers) == 0, "it has a buffer, and visitors or offers")
 }
 

@@ -56,7 +56,7 @@ func (s *site) costOfMigration() int64 {
 func (s *site) obstacle() (obstacle, advice string) {
 	switch {
 	case homebound.reason != "":
-		return "no goroutine may travel: " + homebound.reason, ""
+		return "no goroutine may migrate: " + homebound.reason, ""
 	case s.reason == byConfiguration:
 		return "the setting home names it", ""
 	case s.waitsForCommands():
@@ -102,7 +102,7 @@ func (s *site) obstacleOfPlacement() (obstacle, advice string) {
 	case placement.ByVerdict:
 		return s.describeVerdict()
 	case placement.ByDebt:
-		return "those of its goroutines that have travelled have cost more than they have done", adviceOnData
+		return "those of its goroutines that have migrated have cost more than they have done", adviceOnData
 	case placement.ByData:
 		data := s.heaviest
 		if s.Lacking() == s.HeavyJob() {
@@ -124,7 +124,7 @@ func (s *site) describeTooFew() (obstacle, advice string) {
 	const single = "it has started only one goroutine"
 	switch _, counts := s.Verdict(); {
 	case s.here.goroutines > 1:
-		return "no more of its goroutines ran at once than home has processors", adviceOnNumber
+		return "no more of its goroutines ran concurrently than home has processors", adviceOnNumber
 	case counts.Calls > 0:
 		return single + ", which uses files or sockets", ""
 	case s.SynchronisesOften():

@@ -182,7 +182,7 @@ func send(m *protocol.Message) {
 	noteSent(len(link.outbox) - before)
 	if len(link.outbox)-before > protocol.MaxFrame {
 		link.outbox = link.outbox[:before] // fail has a message of its own to send
-		fail("one entry of a map, or one string in mapped memory, has more than 2 GiB, and cannot travel")
+		fail("one entry of a map, or one string in mapped memory, has more than 2 GiB, and cannot be sent to another process")
 	}
 }
 

@@ -129,14 +129,14 @@ func (t *task) findRefuge(from uint32, loss placement.Loss) {
 	case placement.ToHome:
 		t.place()
 	case placement.KeptAtHome:
-		losses.warn(t.site.name + " goes on at home, since it has lost as many members at the same point as the setting losses allows: " +
+		losses.warn(t.site.name + " continues at home, since it has lost as many members at the same point as the setting losses allows: " +
 			lite.Decimal(LossLimit()))
 		t.keepAtHome()
 	case placement.LastTryAtHome:
 		losses.warn(t.describeShortage(from) + "; it gets a last try at home")
 		t.keepAtHome()
 	case placement.NoRoom:
-		fail(t.describeShortage(from) + "; add a larger machine, raise the limit on memory, or run fewer or smaller tasks at once")
+		fail(t.describeShortage(from) + "; add a larger machine, raise the limit on memory, or run fewer or smaller tasks at a time")
 	}
 }
 

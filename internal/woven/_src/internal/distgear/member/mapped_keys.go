@@ -13,7 +13,7 @@ import (
 	"unsafe"
 )
 
-const lostKeysAnchor = "a map whose keys lie in unmapped memory"
+const lostKeysAnchor = "a map whose keys are in unmapped memory"
 
 // eachMappedString visits the strings of a key whose bytes lie neither in the heap nor in the image.
 func eachMappedString(l *layout, key unsafe.Pointer, visit func(*stringHeader)) {

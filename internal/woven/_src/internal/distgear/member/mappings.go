@@ -112,7 +112,7 @@ func (s *anchorSearch) visitMapping(p unsafe.Pointer) bool {
 	switch c := changes.latestAt(p); {
 	case c == nil || c.Function == "Munmap":
 	case c.Function == "Mprotect" || !c.isWhole() && changes.anyWithdrawn:
-		s.anchor = "mapped memory that the program has protected or mapped anew"
+		s.anchor = "mapped memory that the program has protected or remapped"
 	}
 	return true
 }

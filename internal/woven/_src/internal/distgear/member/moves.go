@@ -431,7 +431,7 @@ func (s *anchorSearch) obstacleToMove() string {
 	case s.site.readsMappings:
 		return "it reads mapped memory"
 	case runtime.DGSetting(protocol.EnvLocal) != "":
-		return "it may have left files in a local folder" // home does not follow that
+		return "it may have left files in a local directory" // home does not follow that
 	}
 
 	if !s.isOver() {

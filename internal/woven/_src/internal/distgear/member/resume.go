@@ -167,7 +167,7 @@ func (r *resumption) reopenFiles(former fileParts) {
 	for _, f := range r.files {
 		if failure := restoreFile(f.layout, f.address, f.saved); failure != "" {
 			lock()
-			fail(t.site.name + " cannot go on in another process: " + failure)
+			fail(t.site.name + " cannot resume in another process: " + failure)
 		}
 	}
 	lock()

@@ -94,7 +94,7 @@ func finishQuit() {
 
 	for _, m := range quitting.members {
 		if !m.answered {
-			runtime.DGWriteMessage([]byte("distgear: " + describeProcess(m.process) + " has not answered, so its goroutines are missing\n\n"))
+			runtime.DGWriteMessage([]byte("distgear: " + describeProcess(m.process) + " has not responded, so its goroutines are missing\n\n"))
 			continue
 		}
 		printStacksHeading(m.process)

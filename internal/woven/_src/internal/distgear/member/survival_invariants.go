@@ -96,7 +96,7 @@ func (f *family) check() {
 	}
 
 	// The family is recoverable, so the hub must have all of its record, or get that with the next commit.
-	f.require(f.last.site != nil && (f.last.run != nil || len(f.last.frames) > 0), "it is not seen, and has no state to go on from")
+	f.require(f.last.site != nil && (f.last.run != nil || len(f.last.frames) > 0), "it is not seen, and has no state to resume from")
 	f.require(!f.isDue || f.inChanged, "the hub lacks its record, and no commit will carry that")
 	f.require(!f.isDue || f.isSent || f.last.run != nil || schedule.commitAt != 0, "it has a new checkpoint, and no commit is due")
 	f.require(!f.isSent || f.isDue || f.receiptsSent == len(f.last.receipts), "the hub lacks a receipt, and no commit will carry that")
@@ -119,6 +119,6 @@ func checkFamiliesInDraft() {
 		seen[g.ID] = true
 	}
 	for _, g := range m.Checkpoints {
-		require(!seen[g.ID], "a commit has both a checkpoint and an effect behind it, of "+g.Name)
+		require(!seen[g.ID], "a commit has both a checkpoint and an effect after it, of "+g.Name)
 	}
 }

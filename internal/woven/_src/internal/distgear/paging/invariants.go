@@ -8,7 +8,7 @@ import "internal/distgear/member"
 func (pager) Check() {
 	gate.check()
 	if member.IsHome() {
-		member.Require(len(lending.waiting) == 0, "home waits for an answer about a paged map")
+		member.Require(len(lending.waiting) == 0, "home waits for a response about a paged map")
 	} else {
 		checkBorrowing()
 	}

@@ -191,7 +191,7 @@ func (c *storeClient) handleAnswer(m *protocol.Message) {
 	switch status := r.Byte(); {
 	case status == protocol.StoreFull:
 		if !c.wasFull {
-			runtime.DGWriteMessage([]byte("distgear: paged maps wait until the hub has room: " + r.Text() + "\n"))
+			runtime.DGWriteMessage([]byte("distgear: paged maps wait until the hub has space: " + r.Text() + "\n"))
 		}
 		c.wasFull = true
 		c.retryAt = runtime.DGNow() + retryFullAfter
