@@ -74,7 +74,7 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 	atOnce := func() bool {
 		return errors.Is(refused, distgear.ErrOverloaded) && strings.Contains(refused.Error(), "disk is full")
 	}
-	if !atOnce() && (distgear.OutcomeOf(refused) != distgear.Unknown || !strings.Contains(refused.Error(), "doctor tells why")) {
+	if !atOnce() && (distgear.OutcomeOf(refused) != distgear.Unknown || !strings.Contains(refused.Error(), "doctor explains why")) {
 		t.Errorf("a raise that nobody confirmed: %v", refused)
 	}
 	testkit.Eventually(t, "runs are refused with the reason", func() bool { refused = raise(); return atOnce() })

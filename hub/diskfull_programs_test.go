@@ -23,7 +23,7 @@ import (
 func expectWaitForRoom(t *testing.T, run relay.Config, setFull func(bool)) {
 	lines := make(chan string, 64) // more than the runs will say
 	run.Notify = func(line string) {
-		if strings.Contains(line, "room") {
+		if strings.Contains(line, "space") {
 			lines <- line
 		}
 	}
@@ -46,8 +46,8 @@ func expectWaitForRoom(t *testing.T, run relay.Config, setFull func(bool)) {
 		home.Send(array.Give(member.Number()))
 	})
 	senders.Go(func() { array.Make(interrupted.Peer) })
-	expectLine("waits until there is room")
-	expectLine("waits until there is room")
+	expectLine("waits until there is space")
+	expectLine("waits until there is space")
 
 	interrupted.End(130, "")
 	interrupted.Close()
@@ -61,7 +61,7 @@ func expectWaitForRoom(t *testing.T, run relay.Config, setFull func(bool)) {
 
 	setFull(false)
 	array.Expect(t, member.Peer, nil)
-	expectLine("goes on")
+	expectLine("continues")
 }
 
 func TestDiskFull_ProgramWaits(t *testing.T) {

@@ -82,7 +82,7 @@ func TestStart_Settings(t *testing.T) {
 		{hub.Config{Listen: "127.0.0.1:99999"}, "port up to 65535"},
 		{hub.Config{Listen: "127.0.0.1"}, "want host:port"},
 		{hub.Config{URLs: "nats://::1:4222"}, "brackets"},
-		{hub.Config{URLs: "nats://u:hush@h:99999"}, "no port"},
+		{hub.Config{URLs: "nats://u:hush@h:99999"}, "not a port"},
 		{hub.Config{Token: "a\x00b"}, "control character"},
 		{hub.Config{Token: strings.Repeat("x", 5000)}, "5000 bytes"},
 		{hub.Config{Credentials: "user.creds"}, "wants a Token"},

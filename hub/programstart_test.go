@@ -42,7 +42,7 @@ func TestPrograms_StartSaysThatNoHubAnswers(t *testing.T) {
 	wrongPort, wrongCluster := newProgramHub(t, false).run, newProgramHub(t, false).run
 	wrongPort.Hub, wrongCluster.Cluster = testkit.FreeAddrs(t, 1)[0], "other"
 
-	for want, config := range map[string]relay.Config{"no hub answers at": wrongPort, `has no hub of the cluster "other"`: wrongCluster} {
+	for want, config := range map[string]relay.Config{"no hub responds at": wrongPort, `has no hub of the cluster "other"`: wrongCluster} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		config.Notify = func(line string) { cancel(errors.New(line)) }
 		_, conn := protocoltest.Pipe(t)

@@ -65,7 +65,7 @@ func TestChangeState_NamesASilentCopy(t *testing.T) {
 	if m := c.await(protocol.AboutPause); m.Needs != protocol.PauseAsked || m.Kind > protocol.Lease {
 		t.Errorf("the request is %+v, which a copy of release 0.3.0 must be able to read", m)
 	}
-	expectUnchanged(t, testkit.Receive(t, "the end of the change", result), "no answer has come from copy 2")
+	expectUnchanged(t, testkit.Receive(t, "the end of the change", result), "no response has come from copy 2")
 
 	c.Close()
 	joinText(t, h.run).expectUnderLock("old")

@@ -204,7 +204,7 @@ func anImportGivesUpWithoutRoom(t *testing.T) {
 	h.SetDiskNearlyFull(true)
 
 	x, _ := beginTransfer(t, n, status.BeginImport, "large")
-	if err := x.bring(fileOfNotes(16_000)+lastLineOfNotes(16_000), true).Error; err == nil || !strings.Contains(err.Text, "no room") {
+	if err := x.bring(fileOfNotes(16_000)+lastLineOfNotes(16_000), true).Error; err == nil || !strings.Contains(err.Text, "no space") {
 		t.Errorf("got %v", err)
 	}
 	awaitNoState(t, n, "large")

@@ -101,7 +101,7 @@ func TestCommitJSON_ChangesAllOrNothing(t *testing.T) {
 		} {
 			s.refused(`{"if": [{"counter": "n", "value": 0}, `+condition+`], "then": [`+changes+`]}`, shared.ErrConflict, "if[1]", text)
 		}
-		s.refused(`{"then": [`+changes+`, {"do": "put", "queue": "orders", "value": {}}]}`, shared.ErrConflict, "then[7]", "no room")
+		s.refused(`{"then": [`+changes+`, {"do": "put", "queue": "orders", "value": {}}]}`, shared.ErrConflict, "then[7]", "is full")
 		s.refused(`{"then": [`+changes+`, {"do": "take", "queue": "orders"}]}`, shared.ErrConflict, "then[7]", "no item")
 		s.refused(`{"then": [`+changes+`, {"do": "remove", "space": "s", "id": 9, "revision": 0}]}`, shared.ErrConflict, "then[7]", "entry 9")
 		s.commit(readAll, before)

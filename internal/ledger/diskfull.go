@@ -30,7 +30,7 @@ var errDiskFull = &DiskFullError{ErrOverloaded}
 
 // Error says what to do.
 func (*DiskFullError) Error() string {
-	return "the hub's disk is full, or cannot be written: changes are refused until there is room on it"
+	return "the hub's disk is full, or cannot be written: changes are refused until it has free space"
 }
 
 // Unwrap returns the sentinel.

@@ -226,7 +226,7 @@ func (e *Executor) handleEvent(o *proto.Output) {
 	case o.Code == machine.Message:
 		e.warnIfUndeclared(o)
 		if err := e.cfg.Message(o); err != nil {
-			e.cfg.Logger.Warn("dropped a malformed word of the ledger; does the hub have another version?", "executor", e.cfg.Name, "err", err)
+			e.cfg.Logger.Warn("dropped a malformed message from the ledger; does the hub have another version?", "executor", e.cfg.Name, "err", err)
 		}
 
 	case o.Code == machine.Gone && e.cfg.Destroyed != nil:

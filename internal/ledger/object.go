@@ -16,7 +16,7 @@ import (
 var ErrGone = errors.New("client: the object was destroyed")
 
 // errTooManyObjects is the error of operations on an object for which the session has no handle left.
-var errTooManyObjects = fmt.Errorf("a node can use %d shared objects at once: destroy some, or keep such values in a Map", proto.MaxHandles)
+var errTooManyObjects = fmt.Errorf("a node can use at most %d shared objects at a time: destroy some, or keep such values in a Map", proto.MaxHandles)
 
 // KindError is the error when the name of an object belongs to one of another
 // kind, or to one that was made with another parameter. Nothing was changed.

@@ -23,7 +23,7 @@ func Parse(text string) (int64, error) {
 		}
 	}
 	if err != nil || unit != "" || number >= 1<<62 {
-		return 0, fmt.Errorf("%q is no size: want one such as 256MiB or 1.5G", text)
+		return 0, fmt.Errorf("%q is not a size: want one such as 256MiB or 1.5G", text)
 	}
 	return int64(number), nil
 }

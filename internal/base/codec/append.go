@@ -154,7 +154,7 @@ func (ti *typeInfo) appendByMethods(dst []byte, p any) (out []byte, err error) {
 func (ti *typeInfo) encodeError(err error) error {
 	var unsupported *json.UnsupportedTypeError
 	if errors.As(err, &unsupported) {
-		return fmt.Errorf("codec: cannot encode %s: %w: leave the field out with the tag `json:\"-\"`, or give its type MarshalJSON", ti.typ, err)
+		return fmt.Errorf("codec: cannot encode %s: %w: omit the field with the tag `json:\"-\"`, or give its type MarshalJSON", ti.typ, err)
 	}
 	return fmt.Errorf("codec: cannot encode %s: %w: change the value, or give its type MarshalJSON", ti.typ, err)
 }

@@ -236,7 +236,7 @@ func TestErrors(t *testing.T) {
 		err  error
 		want string
 	}{
-		{app(codec.Append(nil, func() {})), "func() cannot travel to another node: send what describes it"},
+		{app(codec.Append(nil, func() {})), "func() cannot be sent to another node: send a value that describes it"},
 		{app(codec.Append(nil, struct{ C chan int }{})), "struct { C chan int }: json: unsupported type"},
 		{app(codec.Append(nil, math.NaN())), "NaN of type float64: JSON has no such number; send it as a string"},
 		{app(codec.Append(nil, []float64{math.Inf(1)})), "[]float64: json: unsupported value: inf: change the value"},

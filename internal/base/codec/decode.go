@@ -280,7 +280,7 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 func decodePlain(body []byte, v any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("the JSON library panicked, which is a fault of DistGear: %v", p)
+			err = fmt.Errorf("the JSON library panicked, which is a bug in DistGear: %v", p)
 		}
 	}()
 	return fast.Unmarshal(body, v)

@@ -103,7 +103,7 @@ func (ti *typeInfo) lossError(p any, encoded []byte) error {
 	case lost == nil:
 		return nil
 	case lost.Kind() == reflect.Interface:
-		return fmt.Errorf("codec: %s%s cannot travel to another node unless it is nil: JSON cannot be decoded into the interface %s: use a string or a concrete type, or leave the field out with the tag `json:\"-\"`", ti.typ, path, lost)
+		return fmt.Errorf("codec: %s%s cannot be sent to another node unless it is nil: JSON cannot be decoded into the interface %s: use a string or a concrete type, or omit the field with the tag `json:\"-\"`", ti.typ, path, lost)
 	case embeddedFault(lost, false) != nil && path == "":
 		return embeddedFault(lost, false)
 	case embeddedFault(lost, false) != nil:
@@ -111,7 +111,7 @@ func (ti *typeInfo) lossError(p any, encoded []byte) error {
 	case userjson.Marshals(reflect.PointerTo(lost)):
 		return fmt.Errorf("codec: %s%s would arrive empty on another node: only *%s marshals itself, and a value in a map or an interface has no address: use a pointer there", ti.typ, path, lost)
 	default:
-		return fmt.Errorf("codec: %s%s would arrive empty on another node: %s exports no field with data: use a type with exported fields or with MarshalJSON and UnmarshalJSON, or leave the field out with the tag `json:\"-\"`", ti.typ, path, lost)
+		return fmt.Errorf("codec: %s%s would arrive empty on another node: %s exports no field with data: use a type with exported fields or with MarshalJSON and UnmarshalJSON, or omit the field with the tag `json:\"-\"`", ti.typ, path, lost)
 	}
 }
 

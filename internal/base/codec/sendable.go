@@ -31,7 +31,7 @@ func (o Of[T]) EncodeFault() error {
 	}
 
 	if field, ok := neverEncodedField(ti.typ); ok {
-		return fmt.Errorf("codec: %s cannot travel to another node: its field %s is a %s: leave the field out with the tag `json:\"-\"`, or give %[1]s MarshalJSON and UnmarshalJSON", ti.typ, field.Path, field.Type)
+		return fmt.Errorf("codec: %s cannot be sent to another node: its field %s is a %s: omit the field with the tag `json:\"-\"`, or give %[1]s MarshalJSON and UnmarshalJSON", ti.typ, field.Path, field.Type)
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func faultOf(t reflect.Type) error {
 	case encodesItself(t, whole):
 		return embeddedFault(t, whole)
 	case whole && neverEncodes(t):
-		return fmt.Errorf("codec: %s cannot travel to another node: send what describes it, such as a name or an address", t)
+		return fmt.Errorf("codec: %s cannot be sent to another node: send a value that describes it, such as a name or an address", t)
 	case arrivesEmpty(t, nil):
 		return fmt.Errorf("codec: %s would arrive empty on another node: no field with data is exported: export the fields, or give %[1]s MarshalJSON and UnmarshalJSON", t)
 	}

@@ -125,7 +125,7 @@ func parseEvery(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	switch {
 	case err != nil: // also for a bare number: nodes of earlier versions must be able to read the text
-		return 0, fmt.Errorf("%q is no duration: want 90s, 15m or 1h30m", text)
+		return 0, fmt.Errorf("%q is not a duration: want 90s, 15m or 1h30m", text)
 	case d < time.Second:
 		return 0, fmt.Errorf("%v is less than a second", d)
 	case d > maxEvery:

@@ -41,7 +41,7 @@ func Parse(text string) (time.Duration, error) {
 
 	d, err := time.ParseDuration(s)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no duration: want 5s, 500ms or 1m", text)
+		return 0, fmt.Errorf("%q is not a duration: want 5s, 500ms or 1m", text)
 	}
 	return d, nil
 }

@@ -27,7 +27,7 @@ func Parse(text string, now time.Time) (time.Time, error) {
 	if at, ok := parseInstant(s, now); ok {
 		return at, nil
 	}
-	return time.Time{}, fmt.Errorf("%.60q is no time: want an age such as 90m or 3d, a time such as 14:30, or 2027-01-31, 2027-01-31 14:30 or 2027-01-31T14:30:00Z", text)
+	return time.Time{}, fmt.Errorf("%.60q is not a time: want an age such as 90m or 3d, a time such as 14:30, or 2027-01-31, 2027-01-31 14:30 or 2027-01-31T14:30:00Z", text)
 }
 
 // ParseAge parses a length of time with its unit, such as "90m", "7d" or "2 weeks".
@@ -36,7 +36,7 @@ func ParseAge(text string) (time.Duration, error) {
 	if age, ok := parseAge(s); ok && s[0] != '-' && !monthsOrMinutes.MatchString(text) {
 		return age, nil
 	}
-	return 0, fmt.Errorf("%.60q is no duration: want a number with a unit, such as 500ms, 90m, 36h or 7d", text)
+	return 0, fmt.Errorf("%.60q is not a duration: want a number with a unit, such as 500ms, 90m, 36h or 7d", text)
 }
 
 // monthsOrMinutes finds the unit of "3M", which means months in many other programs.

@@ -244,7 +244,7 @@ func (c *checker) checkInteger(n node, t reflect.Type, path string) {
 	literal := string(c.text[n.from:n.to])
 	digits, ok := plainInteger(literal)
 	if !ok {
-		c.report(n, path, "%s is no integer", literal)
+		c.report(n, path, "%s is not an integer", literal)
 		return
 	}
 

@@ -88,7 +88,7 @@ func (p *parser) failTrailing() {
 	if strings.IndexByte(`{["`, p.text[p.pos]) >= 0 {
 		p.fail(p.pos, "a second value begins here: give one, or put several into a list [ … , … ]")
 	}
-	p.fail(p.pos, "%s stands behind the end of the JSON: remove it", p.describeNext())
+	p.fail(p.pos, "%s follows the end of the JSON: remove it", p.describeNext())
 }
 
 // describeNext describes the next character for an error message.
@@ -282,7 +282,7 @@ func (p *parser) parseLiteral() byte {
 			p.fail(begin, "JSON has no comments: remove it")
 		}
 		if strings.HasPrefix(string(p.text[begin:]), "'") || strings.ContainsRune("“”„‘’", firstRune(p.text[begin:])) {
-			p.fail(begin, "%s begins no value: strings stand in double quotes", p.describeNext())
+			p.fail(begin, "%s does not begin a value: strings must be in double quotes", p.describeNext())
 		}
 		p.fail(begin, "want a value, found %s", p.describeNext())
 	case "true", "false", "null":
@@ -292,7 +292,7 @@ func (p *parser) parseLiteral() byte {
 	case "nan", "inf", "infinity":
 		p.fail(begin, "JSON has no number %s", word)
 	}
-	p.fail(begin, "%s is no value: strings stand in double quotes", word)
+	p.fail(begin, "%s is not a value: strings must be in double quotes", word)
 	return 0
 }
 

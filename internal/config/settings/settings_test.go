@@ -82,10 +82,10 @@ func TestFill_Paging(t *testing.T) {
 
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
-		{"DISTGEAR_MEMORY_BUDGET", "much", "", `memory_budget in environment: "much" is no size`},
-		{"DISTGEAR_MAP_MEMORY", "much", "", `map_memory in environment: "much" is no size`},
-		{"DISTGEAR_RETAIN_BYTES", "much", "", `retain_bytes in environment: "much" is no size`},
-		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is no duration`},
+		{"DISTGEAR_MEMORY_BUDGET", "much", "", `memory_budget in environment: "much" is not a size`},
+		{"DISTGEAR_MAP_MEMORY", "much", "", `map_memory in environment: "much" is not a size`},
+		{"DISTGEAR_RETAIN_BYTES", "much", "", `retain_bytes in environment: "much" is not a size`},
+		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is not a duration`},
 		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
 		{"DISTGEAR_LABELS", "a=1, a=2", "", "twice"},
 		{"", "", "hub: x\nhubb: y\n", "line 2: field hubb is none of cluster, name, hub, serve"},

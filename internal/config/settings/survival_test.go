@@ -25,7 +25,7 @@ func TestFill_Survival(t *testing.T) {
 		{"survive: [main.worker]", "", "line 1: survive: want one value"},
 		{"survives: off", "", "is survive meant?"},
 		{"repeat: true", "", `line 1: repeat: "true" names no goroutines`},
-		{"grace: long", "", `distgear.yaml: "long" is no duration`},
+		{"grace: long", "", `distgear.yaml: "long" is not a duration`},
 		{"", "SURVIVE=never", "DISTGEAR_SURVIVE: want auto"},
 		{"", "REPEAT=3", `DISTGEAR_REPEAT: "3" names no goroutines`},
 		{"", "GRACE=-1s", "DISTGEAR_GRACE: the time -1s is negative"},

@@ -21,8 +21,8 @@ const (
 
 // Errors of a request that has no complete answer. Both wrap broker.ErrUnavailable.
 var (
-	ErrNoAnswer = fmt.Errorf("no hub answers the backup: %w", broker.ErrUnavailable)
-	errGarbled  = fmt.Errorf("a part of the hub's answer was lost: %w", broker.ErrUnavailable)
+	ErrNoAnswer = fmt.Errorf("no hub responds to the backup: %w", broker.ErrUnavailable)
+	errGarbled  = fmt.Errorf("a part of the hub's response was lost: %w", broker.ErrUnavailable)
 )
 
 // A Client reads from the ledger's writer. It implements broker.CopySource, and is not safe for concurrent use.

@@ -20,9 +20,9 @@ const (
 	incompleteAdvice = "If it is a copy, copy it again, into an empty directory. Otherwise restore a backup. " +
 		`To keep what is intact, and lose all changes from the first damaged one on, write {"salvage": true} into ` + RecordName + ", and try again"
 
-	toThreeAdvice  = "to move its data to three hubs, run `distgear restore DIR NEW --hubs NAME,NAME,NAME`, and start each hub on its folder in NEW"
-	toOneAdvice    = "to go on with one hub, run `distgear backup` while two of the three run, and start the hub on that backup. " + lastCopyAdvice
-	lastCopyAdvice = "If the other two are gone for good, `distgear restore DIR NEW --one-of-three` takes what this directory has"
+	toThreeAdvice  = "to move its data to three hubs, run `distgear restore DIR NEW --hubs NAME,NAME,NAME`, and start each hub on its directory in NEW"
+	toOneAdvice    = "to continue with one hub, run `distgear backup` while two of the three run, and start the hub on that backup. " + lastCopyAdvice
+	lastCopyAdvice = "If the other two are permanently lost, `distgear restore DIR NEW --one-of-three` takes what this directory has"
 )
 
 var errNoRecord = errors.New(RecordName + " is missing")
@@ -200,7 +200,7 @@ func (d *Dir) Problems() (problems []ledger.DirectoryProblem) {
 
 	for _, other := range clusters(stored) {
 		if other != d.owner.Cluster {
-			add(fmt.Sprintf("also has data of the cluster %q, which nobody serves", other),
+			add(fmt.Sprintf("also has data of the cluster %q, which no hub serves", other),
 				fmt.Sprintf("stop the hub, and start it on the result of `distgear restore DIR NEW --cluster %s`. With --cluster %s, that command saves the other data", d.owner.Cluster, other))
 		}
 	}

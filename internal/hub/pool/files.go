@@ -84,7 +84,7 @@ func (s *State) handlePut(now time.Time, r *Request) error {
 
 	if f.total == 0 {
 		if r.Put.Total <= 0 || r.Put.Total > MaxStored-s.stored {
-			return fmt.Errorf("it has no room for a file of %s: the programs of all runs may take %s together",
+			return fmt.Errorf("it has no space for a file of %s: the programs of all runs may take %s together",
 				bytesize.Format(int64(r.Put.Total)), bytesize.Format(MaxStored))
 		}
 		f.total = r.Put.Total

@@ -262,12 +262,12 @@ func TestPool_Limits(t *testing.T) {
 	badBase, manyBases := *w.offers[100], *w.offers[100]
 	badBase.Bases, manyBases.Bases = []ship.ID{{Hash: "../x", Size: 1}}, slices.Repeat([]ship.ID{agent}, ship.MaxBases+1)
 	for want, request := range map[string]Request{
-		`"../x" is no hash`:    {From: 101, Offer: &badBase},
-		"earlier builds":       {From: 101, Offer: &manyBases},
-		"no room for a file":   {From: 100, Put: &Piece{Hash: agent.Hash, Total: MaxStored + 1}, Data: []byte("x")},
-		"is no hash of a file": {From: 101, Offer: &outside},
-		"is malformed":         {From: 2, Worker: &Worker{Name: "w", Host: "h", Platform: "p", Patterns: []string{"["}}},
-		"that can be printed":  {From: 2, Worker: &Worker{Name: "w\x1b", Host: "h", Platform: "p", Patterns: []string{"*"}}},
+		`"../x" is not the hash`:    {From: 101, Offer: &badBase},
+		"earlier builds":            {From: 101, Offer: &manyBases},
+		"no space for a file":       {From: 100, Put: &Piece{Hash: agent.Hash, Total: MaxStored + 1}, Data: []byte("x")},
+		"is not the hash of a file": {From: 101, Offer: &outside},
+		"is malformed":              {From: 2, Worker: &Worker{Name: "w", Host: "h", Platform: "p", Patterns: []string{"["}}},
+		"that can be printed":       {From: 2, Worker: &Worker{Name: "w\x1b", Host: "h", Platform: "p", Patterns: []string{"*"}}},
 	} {
 		if w.send(request); len(w.last) != 1 || !strings.Contains(w.last[0].Refusal, want) {
 			t.Errorf("got %+v, want a refusal with %q", w.last, want)

@@ -99,7 +99,7 @@ func (srv *Server) recordShortage(now time.Time, reason string) {
 	s := &srv.shortage
 	if s.reason, s.seen = reason, now; now.Sub(s.logged) >= logShortageEvery {
 		s.logged = now
-		srv.log.Error("large programs wait until this hub has room", "reason", reason)
+		srv.log.Error("large programs wait until this hub has space for them", "reason", reason)
 	}
 }
 

@@ -85,7 +85,7 @@ func (srv *Server) answerEdit(ctx context.Context, q status.StateRequest) (edite
 	}
 
 	if wasOpen := srv.editTickets.redeem(q.Edit.Ticket); !wasOpen {
-		return nil, "", status.StateErrorf(status.OutcomeUnknown, "another hub has taken over during the change; `distgear state show` tells whether it has happened")
+		return nil, "", status.StateErrorf(status.OutcomeUnknown, "another hub has taken over during the change; `distgear state show` shows whether it has happened")
 	}
 	err = srv.changeState(ctx, q.Name, q.Edit.Despite, func(in *coordinator.Inspection, firstID uint64) (*stateChange, error) {
 		if plan, fault = stateview.Edit(in, q, firstID); fault != nil {

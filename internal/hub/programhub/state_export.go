@@ -157,7 +157,7 @@ func (x *stateExport) move(ctx context.Context, step status.TransferStep, _ []by
 func (x *stateExport) runSlice(s *fsm.State) {
 	switch m, _, _ := s.StateOfCopies(x.name); {
 	case m == nil || !m.Coordinator().Has(x.snapshot):
-		x.err = status.StateErrorf(status.Conflict, "the state was dropped during the export, or the hub has had to load it anew")
+		x.err = status.StateErrorf(status.Conflict, "the state was dropped during the export, or the hub has had to reload it")
 	case x.snapshot.Heap.HasEnded():
 		x.err = status.StateErrorf(status.Conflict, "the copies have changed more than %s of the state during the export, which is all that the hub "+
 			"keeps for one; read the export faster, choose a quieter time, or start the hub with a larger --program-memory", bytesize.Format(x.room))

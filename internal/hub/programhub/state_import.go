@@ -185,7 +185,7 @@ func (w *importWriter) locate() error {
 func refuseName(s *fsm.State, name string) error {
 	switch m, _, _ := s.StateOfCopies(name); {
 	case m != nil && m.IsImporting():
-		return status.StateErrorf(status.Conflict, "another import is making the state %q; if that has broken off, the name is free in a few seconds", name)
+		return status.StateErrorf(status.Conflict, "another import is making the state %q; if that one was interrupted, the name is free in a few seconds", name)
 	case m != nil:
 		return status.StateErrorf(status.Conflict, "the hub has a state named %q, and an import replaces none; import under another name and start the "+
 			"copies with that, or stop them, export the present state to keep it, and remove it with `distgear state drop`", name)
@@ -214,7 +214,7 @@ func (w *importWriter) run(file io.Reader) (*status.ImportedState, error) {
 	case isExplained:
 		return nil, err
 	case err != nil:
-		return nil, status.StateErrorf(status.Unavailable, "the import has broken off, and leaves nothing behind: %v", err)
+		return nil, status.StateErrorf(status.Unavailable, "the import was interrupted, and has stored nothing: %v", err)
 	}
 
 	return &status.ImportedState{
@@ -290,7 +290,7 @@ func (w *importWriter) checkRoom() error {
 	}
 
 	if reason := w.srv.lackOfRoom(load); reason != "" {
-		return fmt.Errorf("the hub has no room for this state: %s", reason)
+		return fmt.Errorf("the hub has no space for this state: %s", reason)
 	}
 	return nil
 }
@@ -376,7 +376,7 @@ func (w *importWriter) Event(o *proto.Output) {
 		case program.Rejected:
 			w.failure = status.StateErrorf(status.Conflict, "a copy, a program or another import has just taken the name %q", w.name)
 		case program.Paused:
-			w.failure = cmp.Or(w.failure, fmt.Errorf("the hub has no room for this state: %s", o.Val))
+			w.failure = cmp.Or(w.failure, fmt.Errorf("the hub has no space for this state: %s", o.Val))
 		case program.Ended:
 			w.failure = status.StateErrorf(status.WrongFile, "the hub has refused the content of the file: %s", o.Val)
 		default:
@@ -395,7 +395,7 @@ func (w *importWriter) receive(data []byte) {
 
 // Lost implements ledger.Sink.
 func (w *importWriter) Lost() {
-	w.update(func() { w.failure = cmp.Or(w.failure, errors.New("the ledger has not answered in time")) })
+	w.update(func() { w.failure = cmp.Or(w.failure, errors.New("the ledger did not respond in time")) })
 }
 
 func (w *importWriter) update(change func()) {

@@ -119,13 +119,13 @@ func (c *changer) step(ctx context.Context, step proto.ChangeStep, number uint64
 
 	switch {
 	case errors.Is(err, ledger.ErrOverloaded):
-		return 0, false, errors.New("its disk is too full to record the change; make some room first")
+		return 0, false, errors.New("its disk is too full to record the change; free some disk space first")
 	case err != nil:
-		return 0, false, fmt.Errorf("its ledger has not answered; try again: %w", err)
+		return 0, false, fmt.Errorf("its ledger has not responded; try again: %w", err)
 	case answer.Code == machine.Invalid && step == proto.ChangeReserve:
 		return 0, false, status.StateErrorf(status.NotFound, "the state %q has no data, because no copy has joined it", c.name)
 	case answer.Code == machine.Invalid:
-		return 0, false, errors.New("the state was dropped, or the ledger has lost sight of this hub; try again")
+		return 0, false, errors.New("the state was dropped, or the ledger has lost contact with this hub; try again")
 	}
 
 	phase, attempt := proto.SplitChangeStep(answer.Num)
@@ -286,12 +286,12 @@ func (c *changer) store(ctx context.Context, pause coordinator.Pause, change *st
 		}
 	}
 	if err != nil {
-		return false, status.StateErrorf(status.OutcomeUnknown, "the ledger has not confirmed the change; `distgear state show` tells whether it has happened")
+		return false, status.StateErrorf(status.OutcomeUnknown, "the ledger has not confirmed the change; `distgear state show` shows whether it has happened")
 	}
 
 	if phase == coordinator.ChangeRefused {
 		_ = c.await(ctx, func(run *coordinator.Machine) bool { pause = run.Pause(); return true }) // only the reason would be missing
-		return false, c.refuse("its hub finds the change faulty, which is a fault of DistGear: " + pause.Obstacle.Text)
+		return false, c.refuse("its hub rejects the change as invalid, which is a bug in DistGear: " + pause.Obstacle.Text)
 	}
 	return phase == coordinator.Changed, nil
 }
@@ -309,7 +309,7 @@ func (c *changer) explain(pause coordinator.Pause) error {
 	case obstacle.Text != "":
 		return c.refuse(fmt.Sprintf("%s has not paused: %s. Try again, or stop that copy", c.nameCopies([]uint32{pause.GivenUpBy}), obstacle.Text))
 	case len(pause.Awaited) > 0:
-		return c.refuse("no answer has come from " + c.nameCopies(pause.Awaited) + ". Such a copy is frozen or cut off, and is lost when its lease is over; " +
+		return c.refuse("no response has come from " + c.nameCopies(pause.Awaited) + ". Such a copy is frozen or cut off, and is lost when its lease is over; " +
 			"or an earlier release of DistGear has built it. Try again, or stop it")
 	}
 	return c.refuse("its copies do not wait as long as the hub needs for the change; try again when the hub is less busy")

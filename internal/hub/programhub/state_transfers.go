@@ -20,7 +20,7 @@ const (
 )
 
 // errTransferEnded is why the context of a transfer ends.
-var errTransferEnded = errors.New("the transfer was called off")
+var errTransferEnded = errors.New("the transfer was cancelled")
 
 // A mover is an export or an import. Its methods are called one at a time.
 type mover interface {
@@ -70,7 +70,7 @@ func (all *Transfers) AnswerStep(encoded []byte) []byte {
 	}
 
 	if !errors.As(err, &answer.Error) {
-		answer.Error = status.StateErrorf(status.Unavailable, "the hub cannot go on: %v", err)
+		answer.Error = status.StateErrorf(status.Unavailable, "the hub cannot continue: %v", err)
 	}
 	return status.EncodeTransfer(answer, nil)
 }

@@ -60,7 +60,7 @@ func (srv *Server) AnswerState(ctx context.Context, q status.StateRequest) (a st
 	}
 
 	if err != nil && !errors.As(err, &a.Error) {
-		a.Error = status.StateErrorf(status.Unavailable, "the hub cannot answer: %v", err)
+		a.Error = status.StateErrorf(status.Unavailable, "the hub cannot serve the request: %v", err)
 	}
 	if a.Error != nil && a.Error.Text == noSuchState(q.Name).Error() {
 		a.Error.Text += srv.suggestState(ctx, q.Name)
@@ -141,7 +141,7 @@ func (srv *Server) listStates(ctx context.Context, prefix string, limit int) (*s
 // hub's other queries.
 func (srv *Server) readState(ctx context.Context, name string, read func(*coordinator.Inspection)) error {
 	if !srv.host.BeginInspection(ctx) {
-		return errors.New("too many look at the ledger")
+		return errors.New("too many requests are reading the ledger")
 	}
 	var took time.Duration
 	defer func() { srv.host.EndInspection(took) }()
@@ -203,7 +203,7 @@ func (srv *Server) operateOnState(ctx context.Context, state *status.State, verb
 	answer, err := object.Do(ctx, op, false)
 	switch {
 	case errors.Is(err, ledger.ErrOverloaded):
-		return 0, 0, fmt.Errorf("its disk is too full to record the %s; make some room first", action)
+		return 0, 0, fmt.Errorf("its disk is too full to record the %s; free some disk space first", action)
 	case err != nil:
 		return 0, 0, status.StateErrorf(status.OutcomeUnknown, "the ledger has not confirmed the %s; `distgear state list` shows whether it has happened: %v", action, err)
 	}
@@ -218,7 +218,7 @@ func (srv *Server) dropState(ctx context.Context, name string) (*status.State, e
 	}
 
 	if state.Importing {
-		return nil, status.StateErrorf(status.Conflict, "an import is making the state %q; end that command, and it leaves nothing behind", name)
+		return nil, status.StateErrorf(status.Conflict, "an import is making the state %q; stop that command, which discards the import", name)
 	}
 
 	switch code, copies, err := srv.operateOnState(ctx, state, proto.VerbProgramDrop, "drop"); {

@@ -81,7 +81,7 @@ func (srv *Server) tendFile(now time.Time) {
 	srv.recordShortage(now, "its memory for programs (--program-memory) is used up, and its disk takes no more: "+pool.Err().Error())
 	srv.fileTried = now
 	if pool.Flush(); pool.Err() == nil {
-		srv.log.Info("the disk has room for programs again")
+		srv.log.Info("the disk has space for programs again")
 		srv.fileTried = time.Time{}
 		srv.state.ResumePrograms()
 	}

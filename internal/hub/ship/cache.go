@@ -114,7 +114,7 @@ func KeepInUse(ctx context.Context, paths ...string) {
 
 func (c Cache) checkExecutable(path string) error {
 	if _, err := exec.LookPath(path); err != nil {
-		return fmt.Errorf("programs in the folder %s cannot be executed: its file system is mounted noexec", c.Dir)
+		return fmt.Errorf("programs in the directory %s cannot be executed: its file system is mounted noexec", c.Dir)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (c Cache) checkExecutable(path string) error {
 func (c Cache) write(fill func(io.Writer) error, finish func(partial string) error) (err error) {
 	defer func() {
 		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-			err = fmt.Errorf("cannot write to the folder %s: %w", c.Dir, pathErr.Err)
+			err = fmt.Errorf("cannot write to the directory %s: %w", c.Dir, pathErr.Err)
 		}
 	}()
 

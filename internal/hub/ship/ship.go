@@ -43,7 +43,7 @@ type ID struct {
 // Check returns an error if an ID from another machine is malformed. The hash becomes a file's name.
 func (id ID) Check() error {
 	if len(id.Hash) != 2*sha256.Size || strings.Trim(id.Hash, "0123456789abcdef") != "" {
-		return fmt.Errorf("%.80q is no hash of a file", id.Hash)
+		return fmt.Errorf("%.80q is not the hash of a file", id.Hash)
 	}
 	if id.Size <= 0 || id.Size > MaxSize {
 		return fmt.Errorf("a file of %s cannot be sent: the limit is %s", bytesize.Format(id.Size), bytesize.Format(MaxSize))

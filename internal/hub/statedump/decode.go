@@ -146,7 +146,7 @@ func (im *importer) row(m *storedform.Memory, first storedform.Spot, raw []byte,
 	if first.Type.IsByte() && raw[0] != '[' {
 		text := parseText(raw)
 		if uint64(len(text)) > most {
-			fail("this has %d bytes, and there is room for %d", len(text), most)
+			fail("this has %d bytes, but only %d fit", len(text), most)
 		}
 		m.SetNumbers(m.Place(first), text)
 		return uint64(len(text))
@@ -154,7 +154,7 @@ func (im *importer) row(m *storedform.Memory, first storedform.Spot, raw []byte,
 
 	for i, element := range elementsOf(raw) {
 		if i == most {
-			fail("this has more than the %d elements for which there is room", most)
+			fail("this has more than the %d elements that fit", most)
 		}
 		im.enterElement(i)
 		im.value(m, first.After(i), element)
@@ -254,7 +254,7 @@ func (im *importer) readBuffer(object uint64, s shape, raw []byte) buffer {
 
 func (im *importer) addValue(b *buffer, read func(*storedform.Memory)) {
 	if b.Length == b.Count {
-		fail("the channel has room for %d values", b.Count)
+		fail("the channel has capacity for %d values", b.Count)
 	}
 	m := im.newMemory(b.Type, b.Type.Count)
 	read(m)

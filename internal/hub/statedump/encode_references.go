@@ -168,7 +168,7 @@ func (e *exporter) beginReference(u use, p storedform.Pointer) {
 		e.name("$func")
 		e.putText(fact.Name)
 	default:
-		fail("a pointer leads to the entry %d of the catalogue, which is no variable and no function", p.Target)
+		fail("a pointer leads to the entry %d of the catalogue, which is neither a variable nor a function", p.Target)
 	}
 
 	if p.To != protocol.ToImage && p.Address != 0 {
@@ -243,7 +243,7 @@ func (e *exporter) slice(m *storedform.Memory, at storedform.Spot, name string) 
 	case p.IsNil():
 		e.put("null")
 	case length > capacity:
-		fail("a slice is longer than its capacity; look for a data race, and mend the slice with distgear state set")
+		fail("a slice is longer than its capacity; look for a data race, and fix the slice with distgear state set")
 	case capacity == 0 && p.To != protocol.ToOwn && elem != nil && elem.IsByte():
 		e.put(`""`)
 	case capacity == 0 && p.To != protocol.ToOwn:

@@ -160,7 +160,7 @@ func readHeader(raw []byte) *header {
 	h, decoder := new(header), json.NewDecoder(bytes.NewReader(raw))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(h); err != nil {
-		fail("the first line is not as the export wrote it; let a filter leave it alone: %.300v", err)
+		fail("the first line is not as the export wrote it; a filter must not change it: %.300v", err)
 	}
 	return h
 }
@@ -221,11 +221,11 @@ func (im *importer) objectOfRoot(r root, lastCopy uint32) uint64 {
 	object := im.mention(r.ID, s)
 	if protocol.IsDutyRoot(string(r.Path)) {
 		if owner := (&protocol.Reader{Rest: r.Record}).DutyTable().Owner; s.Class != storedform.OfMap || owner > lastCopy {
-			fail("the root %.200q is no table of a former copy's work", r.Path)
+			fail("the root %.200q is not a table of a former copy's work", r.Path)
 		}
 		im.dutyTables[object] = true
 	} else if r.IsVariable && s.Class != storedform.OfMemory {
-		fail("the root %.200q is a variable, and no %.200s", r.Path, s)
+		fail("the root %.200q is a variable, not a %.200s", r.Path, s)
 	}
 	return object
 }

@@ -69,7 +69,7 @@ func (s *scanner) next() []byte {
 
 		if len(rest) > 0 {
 			if s.line = s.nextLine; rest[0] != '{' {
-				fail("this is no JSON object; a file of distgear state export has one in each line")
+				fail("this is not a JSON object; a file of distgear state export has one in each line")
 			}
 			if size := sizeOfValue(rest); size > 0 {
 				s.start += size
@@ -201,7 +201,7 @@ func sizeOfString(b []byte) int {
 func cutValue(b []byte) (value, rest []byte) {
 	size := sizeOfValue(b)
 	if rest = skipSpace(b[size:]); size == 0 || len(rest) == 0 {
-		fail("this is no JSON: a value is missing")
+		fail("this is not valid JSON: a value is missing")
 	}
 	return b[:size], rest
 }
@@ -209,7 +209,7 @@ func cutValue(b []byte) (value, rest []byte) {
 // cutSeparator follows an element or a member, and reports whether it was the last.
 func cutSeparator(b []byte, closing byte) (rest []byte, wasLast bool) {
 	if b[0] != ',' && (b[0] != closing || len(b) != 1) {
-		fail("this is no JSON: a comma or a %q is missing", closing)
+		fail("this is not valid JSON: a comma or a %q is missing", closing)
 	}
 	return skipSpace(b[1:]), b[0] == closing
 }
@@ -248,7 +248,7 @@ func appendMembers(members []member, raw []byte) []member {
 	for wasLast := string(rest) == "}"; !wasLast; {
 		var m member
 		if m.rawName, rest = cutValue(rest); m.rawName[0] != '"' || rest[0] != ':' {
-			fail("this is no JSON: a name in quotes or its colon is missing")
+			fail("this is not valid JSON: a name in quotes or its colon is missing")
 		}
 		m.name = parseText(m.rawName)
 		m.value, rest = cutValue(skipSpace(rest[1:]))

@@ -70,7 +70,7 @@ func (ts *types) parseShape(text string) shape {
 		if t := ts.defined(name); t.Kind == catalogue.Map {
 			return shape{Class: storedform.OfMap, Type: t}
 		}
-		fail("%.200s is no map", name)
+		fail("%.200s is not a map", name)
 	}
 
 	s := shape{Class: storedform.OfMemory, Count: 1}
@@ -98,7 +98,7 @@ func cutCall(text, prefix string) (string, bool) {
 func parseCount(digits string) uint64 {
 	count, err := strconv.ParseUint(digits, 10, 63)
 	if err != nil {
-		fail("%.50q is no number of elements", digits)
+		fail("%.50q is not a number of elements", digits)
 	}
 	return count
 }

@@ -67,7 +67,7 @@ func parseTime(raw []byte) (t storedform.Time, zone string) {
 
 	ahead, err := strconv.ParseInt(reading, 10, 64)
 	if err != nil {
-		fail("write nanoseconds behind m=, or leave that out")
+		fail("write nanoseconds after m=, or omit that part")
 	}
 	return t.WithReading(ahead), zone
 }

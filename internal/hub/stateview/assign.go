@@ -125,9 +125,9 @@ func (e *editor) setHidden(v value, l *literal) {
 	case isMark && e.mode == asProof:
 		e.differ()
 	case isMark && e.isInHidden: // the next case would tell whether a hidden map has a key
-		e.refuse(status.BadRequest, `lies within a hidden value, and "$hidden" can only stand for all of that; give its value`)
+		e.refuse(status.BadRequest, `is inside a hidden value, and "$hidden" can only stand for all of that; give its value`)
 	case isMark && v.isFresh:
-		e.refuse(status.BadRequest, `is hidden, and lies in a new value, so "$hidden" cannot stand for what it has; give its value, or change the other fields one by one`)
+		e.refuse(status.BadRequest, `is hidden, and is part of a new value, so "$hidden" cannot stand for what it has; give its value, or change the other fields one by one`)
 	case isMark:
 		return
 	case e.mode == asGuard:
@@ -170,7 +170,7 @@ func (e *editor) keep(v value, l *literal) {
 	}
 
 	e.differ()
-	remedy := "leave it out"
+	remedy := "omit it"
 	if v.kind() == catalogue.Chan {
 		remedy = "name a value in its buffer by its index"
 	}

@@ -127,7 +127,7 @@ func (e *editor) checkFitsInterface(v value, t *storedform.Type) {
 	case present != nil && present != t && v.isInAtomicValue():
 		e.refuse(status.BadRequest, "is an atomic.Value with a %s, and the program's next Store would panic if it had another type", present.Name)
 	case v.Type.Name != "interface {}" && !e.hasInInterface(v.Type, t):
-		e.refuse(status.Conflict, "is a %s, and the hub has found no such interface with a %s in the state, so it cannot tell whether that has the methods", v.Type.Name, t.Name)
+		e.refuse(status.Conflict, "is a %s, and the hub has found no such interface with a %s in the state, so it cannot determine whether that type has the methods", v.Type.Name, t.Name)
 	}
 }
 

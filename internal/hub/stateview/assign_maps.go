@@ -178,7 +178,7 @@ func (e *editor) listEntries(m storedMap, l *literal) (all []wantedEntry) {
 		if name, isMarked := strings.CutPrefix(member.name, "$"); isMarked {
 			text, err := strconv.Unquote(name)
 			if s = (step{cmp.Or(text, name), err == nil}); err != nil && (m.keyType.Kind != catalogue.Interface || !strings.HasSuffix(name, ")")) {
-				e.refuse(status.BadRequest, "is a map, and %.300q is no key; write a key that begins with $ as %.300q", member.name, "$"+strconv.Quote(member.name))
+				e.refuse(status.BadRequest, "is a map, and %.300q is not a valid key; write a key that begins with $ as %.300q", member.name, "$"+strconv.Quote(member.name))
 			}
 		}
 		old, _ := m.findEntry(step{s.text, s.isQuoted}, e.at.String)

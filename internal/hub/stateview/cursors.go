@@ -75,7 +75,7 @@ func (w *Walks) take(q status.StateRequest) (*openWalk, *status.StateError) {
 	i := slices.IndexFunc(w.open, func(o *openWalk) bool { return o.last == cursor || o.next == cursor })
 	if i < 0 {
 		return nil, status.StateErrorf(status.Conflict, "the hub does not know this cursor: another hub has taken over, "+
-			"or %d other searches have gone on since; begin again without a cursor", mostWalks)
+			"or %d other searches have run since; start again without a cursor", mostWalks)
 	}
 	o := w.open[i]
 	if o.question != q {

@@ -63,7 +63,7 @@ func (r *reader) entriesOf(t dutyTable) storedMap {
 func (e *encoder) encodeDuties(at *location) string {
 	var first, position uint64
 	if _, err := fmt.Sscanf(cmp.Or(e.after, "0:0"), "%d:%d", &first, &position); err != nil {
-		giveUp(status.BadRequest, "%.50q is not the cursor of an earlier answer", e.after)
+		giveUp(status.BadRequest, "%.50q is not the cursor of an earlier response", e.after)
 	}
 	e.after = ""
 

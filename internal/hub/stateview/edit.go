@@ -300,6 +300,6 @@ func (e *editor) delete(t destination) {
 	case c.exists() && c.isList():
 		e.unlink(c, t.value)
 	default:
-		e.refuse(status.BadRequest, "is no entry of a map, and no element of a slice, list or channel; use `distgear state set` to give it another value, such as null or 0")
+		e.refuse(status.BadRequest, "is neither an entry of a map nor an element of a slice, list or channel; use `distgear state set` to give it another value, such as null or 0")
 	}
 }

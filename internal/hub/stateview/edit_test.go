@@ -70,7 +70,7 @@ func TestEdit_Refusals(t *testing.T) {
 	s.expectRefusal("carts[anna].mu", "0", "to free a lock, kill the copy")
 	s.expectRefusal("carts[ana].note", `"a"`, `did you mean "anna"`)
 	s.expectRefusal("carts[anna].next", `{"$ref":"carts"}`, "cannot refer to")
-	s.expectRefusal("carts", `{"$x":{}}`, "is no key")
+	s.expectRefusal("carts", `{"$x":{}}`, "is not a valid key")
 	s.expectRefusal("carts", strings.Repeat("[", 100)+strings.Repeat("]", 100), "nested levels")
 
 	var pin protocol.Writer

@@ -32,7 +32,7 @@ func (e *encoder) takeCursor(at *location) uint64 {
 
 	cursor, err := strconv.ParseUint(e.after, 10, 64)
 	if err != nil {
-		giveUp(status.BadRequest, "%.50q is not the cursor of an earlier answer", e.after)
+		giveUp(status.BadRequest, "%.50q is not the cursor of an earlier response", e.after)
 	}
 	e.after = ""
 	return cursor

@@ -20,7 +20,7 @@ type keyFault string
 
 const (
 	isNaN         keyFault = "NaN, which equals nothing"
-	hasTime       keyFault = "a time, and Go also compares its zone and its clock, which JSON does not tell"
+	hasTime       keyFault = "a time, and Go also compares its zone and its clock, which JSON does not record"
 	hasOwnField   keyFault = "a field that the state does not have"
 	hasNewPart    keyFault = `a pointer to something new, which no key of the program equals; write {"$ref": PATH} for the pointer`
 	hasNoEquality keyFault = "a slice, a map or a function, which Go cannot compare"

@@ -34,7 +34,7 @@ type namedLiteral struct {
 // parseLiteral gives up unless text is one value of JSON without gaps.
 func parseLiteral(text string) *literal {
 	if !json.Valid([]byte(text)) {
-		giveUp(status.BadRequest, "the value is no JSON; write it as `distgear state show` prints it")
+		giveUp(status.BadRequest, "the value is not valid JSON; write it as `distgear state show` prints it")
 	}
 	l := readLiteral([]byte(strings.TrimSpace(text)), 0)
 	l.isOutermost = true

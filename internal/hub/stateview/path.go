@@ -204,7 +204,7 @@ func (p part) enter(s step, path string) part {
 func (v value) findField(fields []member, s step, path func() string) value {
 	isOwn := slices.ContainsFunc(v.Node.Fields, func(n *catalogue.Node) bool { return n.Type == nil && n.Name == s.text })
 	if isOwn && !slices.ContainsFunc(fields, func(m member) bool { return slices.Contains(m.names(), s.text) }) {
-		giveUp(status.NotFound, "%s.%s is a field that each copy has for itself, so the state lacks it; `distgear check` tells why", path(), s.text)
+		giveUp(status.NotFound, "%s.%s is a field that each copy has for itself, so the state lacks it; `distgear check` explains why", path(), s.text)
 	}
 	return findMember(fields, s, path)
 }

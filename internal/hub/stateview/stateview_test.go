@@ -181,7 +181,7 @@ func TestShow_Paths(t *testing.T) {
 		"arts":               `not-found: the path "arts" begins with no root; the state has main.carts,`,
 		"carts[ben]":         `not-found: main.carts has no key "ben"`,
 		"carts[#2]":          `not-found: main.carts has no key "#2"`,
-		"carts[anna].log":    "not-found: main.carts[anna].log is a field that each copy has for itself, so the state lacks it; `distgear check` tells why",
+		"carts[anna].log":    "not-found: main.carts[anna].log is a field that each copy has for itself, so the state lacks it; `distgear check` explains why",
 		"carts[anna].sum":    `not-found: main.carts[anna] has no shared field "sum"; it has mu, note, next`,
 		`carts[""].next.mu`:  `not-found: main.carts[""].next has no part "mu": it is nil`,
 	} {

@@ -27,7 +27,7 @@ func Tree(in *coordinator.Inspection, q status.StateRequest) (result *status.Sta
 	err = read(in, func(r *reader) {
 		from, err := strconv.ParseUint(cmp.Or(q.After, "0"), 10, 64)
 		if err != nil {
-			giveUp(status.BadRequest, "%.50q is not the cursor of an earlier answer", q.After)
+			giveUp(status.BadRequest, "%.50q is not the cursor of an earlier response", q.After)
 		}
 
 		r.onlyFields = q.OnlyShape

@@ -57,7 +57,7 @@ func (e *editor) checkWritable(v value) {
 	path, spine := "", e.spineObjectOf(v.memory)
 	for n := v.Node; n != nil; n = n.Parent {
 		if e.catalogue.Number(catalogue.Pinned, n.Type.Name) != 0 {
-			e.refuse(status.Conflict, "lies in a %s, whose bytes the program also reads as something else, so only a copy can change it", n.Type.Name)
+			e.refuse(status.Conflict, "is part of a %s, whose bytes the program also reads as something else, so only a copy can change it", n.Type.Name)
 		}
 		if n.Parent == nil {
 			break

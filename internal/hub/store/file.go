@@ -96,7 +96,7 @@ func (f *File) Answer(request []byte) (answer []byte) {
 
 	text := fmt.Sprintf("the store in %s: %v", f.dir, err)
 	if f.dir == "" {
-		text = fmt.Sprintf("the store in %s: %v; %s chooses another folder", disk.TempDir(), err, disk.EnvTempDir)
+		text = fmt.Sprintf("the store in %s: %v; %s chooses another directory", disk.TempDir(), err, disk.EnvTempDir)
 	}
 	if errors.Is(err, disk.ErrFull) {
 		return pages.Full(text)

@@ -258,7 +258,7 @@ func (c *call) serve() {
 	c.answer[room] = protocol.StoreDone
 	refusal := c.server.records.serve(c)
 	if len(c.answer) > protocol.MaxFrame {
-		refusal = pages.Failure("the answer of the store is larger than 2 GiB")
+		refusal = pages.Failure("the store's response is larger than 2 GiB")
 	}
 	if refusal != nil {
 		c.answer = append(c.answer[:room], refusal...)

@@ -115,7 +115,7 @@ func AppendClusterFields(extension []byte, level Level, termBegan int64) []byte 
 // Features returns what users do with a kind above LevelFirst, for messages.
 func Features(k Kind) string {
 	if k == KindProgram {
-		return "durable woven programs"
+		return "durable runs of unchanged programs"
 	}
 	return "transactions, tuple spaces and blackboards"
 }

@@ -15,9 +15,9 @@ func (l *Ledger) checkRoom() error {
 	err := l.cfg.Room()
 	switch {
 	case err != nil && !l.noRoom:
-		l.logger.Error("the state cannot be stored here (is the disk full?): this hub applies nothing until there is room", "err", err)
+		l.logger.Error("the state cannot be stored here (is the disk full?): this hub applies nothing until there is space", "err", err)
 	case err == nil && l.noRoom:
-		l.logger.Info("there is room for the state again")
+		l.logger.Info("there is space for the state again")
 	}
 	l.noRoom = err != nil
 	return err

@@ -541,7 +541,7 @@ func (l *Ledger) pause(d time.Duration) bool {
 	}
 }
 
-var errRoomAgain = errors.New("the log had no room, and has some again")
+var errRoomAgain = errors.New("the log was out of space, and has space again")
 
 // canResendFirst reports whether the first record in flight, as it was sealed, is the next one that
 // counts. It must be a round: snapshot pieces are given up.

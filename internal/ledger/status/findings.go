@@ -136,9 +136,9 @@ func (e *examination) checkCrashes() {
 
 	latest := &e.copies.Ends[slices.IndexFunc(e.copies.Ends, func(end CopyEnd) bool { return end.IsCrash() })]
 	e.report(true, "crashing",
-		fmt.Sprintf("has copies that crash again and again (%d in %.0f minutes); %s", e.figures.Crashes, crashWindow.Minutes(), e.describeEnd(latest)),
+		fmt.Sprintf("has copies that crash repeatedly (%d in %.0f minutes); %s", e.figures.Crashes, crashWindow.Minutes(), e.describeEnd(latest)),
 		"read that copy's output; "+e.command("copies", "--ended")+" lists the others. If a value is the cause, remove it with "+
-			e.command("delete", "PATH")+" or mend it with `state set`; if a build is, roll it back")
+			e.command("delete", "PATH")+" or edit it with `state set`; if a build is, roll it back")
 }
 
 // checkPresence reports a state that lacks a copy or a standby. That is a problem only if a crash has caused it.

@@ -121,7 +121,7 @@ func (p *ParkedWork) Describe(state string) string {
 
 // Advice says what to do about it.
 func (p *ParkedWork) Advice() string {
-	return "read the cause in the output of the copies, and deploy a build that mends it; to discard the work, list " + p.Site +
+	return "read the cause in the output of the copies, and deploy a build that fixes it; to discard the work, list " + p.Site +
 		" in dropped: in distgear.yaml. `distgear state show NAME " + InheritedWork + "` lists all inherited work"
 }
 

@@ -77,7 +77,7 @@ func (x *Executor) checkWait(t *task, wait string, w *Wakers, awaited []uint64) 
 	case forWorker && w.Serves(kind, labels), forLimit && isLifted(action, w.Serves):
 		return errors.New("the worker is there already")
 	case forLimit && w.ChecksTickets && (w.Tickets == nil || w.Tickets.tickets == nil || w.Tickets.waitingTicket(t.Number, action) == nil):
-		return errors.New("it has no ticket that waits for leave")
+		return errors.New("it has no ticket that waits for a permit")
 	}
 	return nil
 }

@@ -113,17 +113,17 @@ func withPort(text, port string) (string, error) {
 			port = rest
 		}
 		if ip, _, _ := strings.Cut(host, "%"); net.ParseIP(ip) == nil {
-			return "", fmt.Errorf("%q is no IPv6 address", host)
+			return "", fmt.Errorf("%q is not an IPv6 address", host)
 		}
 	case strings.Count(text, ":") > 1:
-		return "", errors.New("an IPv6 address stands in brackets: want [::1]:4222")
+		return "", errors.New("an IPv6 address must be in brackets: want [::1]:4222")
 	default:
 		var p string
 		if host, p, _ = strings.Cut(text, ":"); p != "" {
 			port = p
 		}
 		if strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"<>\^{}|%`+"`", r) }) {
-			return "", fmt.Errorf("%q is no name of a host", host)
+			return "", fmt.Errorf("%q is not a host name", host)
 		}
 	}
 
@@ -131,7 +131,7 @@ func withPort(text, port string) (string, error) {
 		return "", errors.New("the host is missing: want nats://host:port")
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return "", fmt.Errorf("%q is no port: want a number from 1 to 65535", port)
+		return "", fmt.Errorf("%q is not a port: want a number from 1 to 65535", port)
 	}
 	return net.JoinHostPort(host, port), nil
 }
@@ -147,7 +147,7 @@ func Listen(text string) (host string, port int, err error) {
 
 	switch {
 	case err != nil && strings.Count(text, ":") > 1 && !strings.HasPrefix(text, "["):
-		return "", 0, fmt.Errorf("address %q: an IPv6 address stands in brackets: want [::1]:4222", shown)
+		return "", 0, fmt.Errorf("address %q: an IPv6 address must be in brackets: want [::1]:4222", shown)
 	case err != nil:
 		return "", 0, fmt.Errorf("address %q: want host:port, such as 127.0.0.1:4222 or :4222", shown)
 	case port < 0 || port > 65535:
@@ -179,9 +179,9 @@ func Token(token string) (string, error) {
 	case len(token) > MaxToken:
 		return "", fmt.Errorf("the token has %d bytes: at most %d can be used", len(token), MaxToken)
 	case !utf8.ValidString(token):
-		return "", errors.New("the token is not UTF-8: encode it, in base64 say")
+		return "", errors.New("the token is not UTF-8: encode it, for example in base64")
 	case i >= 0:
-		return "", fmt.Errorf("the token has a control character (%q) after %d bytes: it holds more than one line, or is binary; encode it, in base64 say", token[i:i+1], i)
+		return "", fmt.Errorf("the token has a control character (%q) after %d bytes: it holds more than one line, or is binary; encode it, for example in base64", token[i:i+1], i)
 	}
 	return token, nil
 }

@@ -224,7 +224,7 @@ func connectInProcess(ctx context.Context, c *Conn, s *Server, opts []nats.Optio
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the NATS server of this process does not answer: %w", errors.Join(context.Cause(ctx), err))
+			return fmt.Errorf("the NATS server of this process does not respond: %w", errors.Join(context.Cause(ctx), err))
 		case <-time.After(retryWait):
 		}
 	}
@@ -276,14 +276,14 @@ func connect(ctx context.Context, c *Conn, cfg *ConnConfig, id *identity, opts [
 
 		if time.Since(lastWarning) >= warnInterval {
 			lastWarning = time.Now()
-			c.log.Warn("no NATS server answers: trying again until one does (is the hub running? start one with `distgear hub`)", "urls", urls, "err", err)
+			c.log.Warn("no NATS server responds: trying again until one does (is the hub running? start one with `distgear hub`)", "urls", urls, "err", err)
 			if cfg.OnRetry != nil {
 				cfg.OnRetry(err)
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("no NATS server answered at %s (is the hub running? start one with `distgear hub`): %w", urls, errors.Join(context.Cause(ctx), err))
+			return fmt.Errorf("no NATS server responded at %s (is the hub running? start one with `distgear hub`): %w", urls, errors.Join(context.Cause(ctx), err))
 		case <-time.After(retryWait):
 		}
 	}

@@ -170,7 +170,7 @@ func (d *dialer) rememberAdvertised(nc *nats.Conn) {
 }
 
 // errSearching is Dial's answer while no server has been found.
-var errSearching = errors.New("no server answers yet")
+var errSearching = errors.New("no server responds yet")
 
 // Dial implements nats.CustomDialer. It returns the ready connection and does no I/O.
 func (d *dialer) Dial(_, address string) (net.Conn, error) {
@@ -264,7 +264,7 @@ func (d *dialer) search(discovered []*url.URL, cluster string) {
 
 		if time.Since(lastWarning) >= warnInterval {
 			lastWarning = time.Now()
-			d.log.Warn("the connection to NATS is down and no server answers: trying again until one does", "err", err)
+			d.log.Warn("the connection to NATS is down and no server responds: trying again until one does", "err", err)
 		}
 		wait = retryWait + rand.N(retryWait)
 	}
@@ -478,7 +478,7 @@ func (d *dialer) dialAddress(ctx context.Context, u *url.URL, address, cluster s
 	}
 	switch {
 	case !isInfo || json.Unmarshal([]byte(body), &info) != nil:
-		return nil, fmt.Errorf("%s is no NATS server: it says %s", address, strconv.Quote(string(line[:min(len(line), 60)])))
+		return nil, fmt.Errorf("%s is not a NATS server: it says %s", address, strconv.Quote(string(line[:min(len(line), 60)])))
 	case cluster != "" && info.Cluster != cluster:
 		return nil, fmt.Errorf("%s is of the NATS cluster %q, not %q", address, info.Cluster, cluster)
 	case info.MaxPayload < minServerPayload:

@@ -124,7 +124,7 @@ func openAdvice(err error) string {
 	if a, ok := errors.AsType[*jetstream.APIError](err); ok {
 		switch {
 		case isStorageError(err):
-			return "make room on the disk of the NATS server, or raise the limits of JetStream there: of the server, or of this user's account"
+			return "free space on the disk of the NATS server, or raise the limits of JetStream there: of the server, or of this user's account"
 		case a.ErrorCode == codeNoPeers:
 			return "start as many NATS servers with JetStream as the log has replicas"
 		}
@@ -293,14 +293,14 @@ func (l *Log) checkStream(i *jetstream.StreamInfo) error {
 	}
 	if got.Retention != jetstream.LimitsPolicy || got.MaxAge != 0 || got.MaxMsgs > 0 || got.MaxMsgsPerSubject > 0 ||
 		got.Discard != jetstream.DiscardNew || got.NoAck || got.AllowRollup {
-		fault("would drop records by itself (retention, limits, discard or rollup)")
+		fault("would drop records automatically (retention, limits, discard or rollup)")
 	}
 	if !got.AllowDirect {
 		fault("has no direct get")
 	}
 
 	if len(faults) > 0 {
-		return fmt.Errorf("a stream of that name is there and %w: set it right, or remove it with what it holds", errors.Join(faults...))
+		return fmt.Errorf("a stream of that name is there and %w: correct its configuration, or remove it with what it holds", errors.Join(faults...))
 	}
 	return nil
 }
@@ -375,7 +375,7 @@ const (
 )
 
 var (
-	errNoAnswer      = errors.New("no replica answered in time")
+	errNoAnswer      = errors.New("no replica responded in time")
 	errLostInTransit = errors.New("records were lost on their way")
 )
 
@@ -474,7 +474,7 @@ func (l *Log) receiveBatch(ctx context.Context, sub *nats.Subscription, next *ui
 
 		seq, err := strconv.ParseUint(m.Header.Get("Nats-Sequence"), 10, 64)
 		if err != nil {
-			return false, fmt.Errorf("log %s: an answer without a sequence number: %w", l.cfg.Name, err)
+			return false, fmt.Errorf("log %s: a response without a sequence number: %w", l.cfg.Name, err)
 		}
 		if *next != 0 && seq != *next {
 			return false, l.gapError(ctx, *next, seq)

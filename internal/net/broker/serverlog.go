@@ -52,11 +52,11 @@ func adviceFor(msg string) string {
 	case strings.Contains(msg, "does not look like a TLS handshake"), strings.Contains(msg, "Router parser ERROR"):
 		return "if only one side has TLS, set TLS (DISTGEAR_TLS) on all hubs and nodes"
 	case strings.Contains(msg, "authentication error"):
-		return "who connects has another token: set Token (DISTGEAR_TOKEN) to the same on all hubs and nodes"
+		return "the client has another token: set Token (DISTGEAR_TOKEN) to the same value on all hubs and nodes"
 	case strings.Contains(msg, "Authorization Violation"):
-		return "the other hub has another token: set Token (DISTGEAR_TOKEN) to the same on all hubs and nodes"
+		return "the other hub has another token: set Token (DISTGEAR_TOKEN) to the same value on all hubs and nodes"
 	case strings.Contains(msg, "resource limits exceeded for server"):
-		return "make room on the disk: at most three quarters of what is free are used"
+		return "free space on the disk: at most three quarters of what is free are used"
 	}
 	return ""
 }

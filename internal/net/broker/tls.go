@@ -21,7 +21,7 @@ import (
 const handshakeSeconds = 10
 
 // ExposedTokenWarning is for the user of a connection whose ExposesToken reports true.
-const ExposedTokenWarning = "the token and all data travel to the hub in the clear: set TLS (DISTGEAR_TLS) on hubs and nodes to folders that `distgear certs` makes"
+const ExposedTokenWarning = "the token and all data are sent to the hub in the clear: set TLS (DISTGEAR_TLS) on hubs and nodes to directories that `distgear certs` makes"
 
 // errHandshake marks a failure of TLS that another attempt would repeat.
 var errHandshake = errors.New("no TLS connection")

@@ -72,7 +72,7 @@ type contents struct {
 func Open(dir string, log *slog.Logger) (*Set, error) {
 	c, err := readFolder(dir, nil)
 	if err != nil {
-		return nil, fmt.Errorf("TLS folder %s: %w", dir, err)
+		return nil, fmt.Errorf("TLS directory %s: %w", dir, err)
 	}
 	return &Set{dir: dir, log: cmp.Or(log, slog.Default()), contents: c, readAt: time.Now()}, nil
 }
@@ -80,7 +80,7 @@ func Open(dir string, log *slog.Logger) (*Set, error) {
 // readFolder parses the files in dir. It returns previous, which may be nil, if they are unchanged.
 func readFolder(dir string, previous *contents) (*contents, error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil, errors.Join(errors.New("want a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it"), err)
+		return nil, errors.Join(errors.New("want a directory with ca.crt, tls.crt and tls.key, as `distgear certs` makes it"), err)
 	}
 
 	c := &contents{authorities: x509.NewCertPool()}
@@ -98,7 +98,7 @@ func readFolder(dir string, previous *contents) (*contents, error) {
 	authorities, certificate, key := c.files[0], c.files[1], c.files[2]
 	switch {
 	case authorities == "":
-		return nil, errors.New("ca.crt is missing or empty: name the folder of one hub or client, as `distgear certs` prints it")
+		return nil, errors.New("ca.crt is missing or empty: name the directory of one hub or client, as `distgear certs` prints it")
 	case !c.authorities.AppendCertsFromPEM([]byte(authorities)):
 		return nil, errors.New("ca.crt holds no certificate in PEM")
 	case certificate == "" && key == "" && (previous == nil || previous.own == nil):
@@ -180,11 +180,11 @@ func (s *Set) CheckServer() error {
 	leaf := s.Certificate()
 	switch {
 	case leaf == nil:
-		return fmt.Errorf("TLS folder %s has no tls.crt and tls.key, which a server needs: make them with `distgear certs --hub HOST`", s.dir)
+		return fmt.Errorf("TLS directory %s has no tls.crt and tls.key, which a server needs: make them with `distgear certs --hub HOST`", s.dir)
 	case len(leaf.DNSNames)+len(leaf.IPAddresses) == 0:
-		return fmt.Errorf("TLS folder %s has a client's certificate, which names no host: make a server's with `distgear certs --hub HOST`", s.dir)
+		return fmt.Errorf("TLS directory %s has a client's certificate, which names no host: make a server's with `distgear certs --hub HOST`", s.dir)
 	case time.Now().After(leaf.NotAfter):
-		return fmt.Errorf("the certificate in TLS folder %s expired at %s: renew it (distgear certs --renew)", s.dir, leaf.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("the certificate in TLS directory %s expired at %s: renew it (distgear certs --renew)", s.dir, leaf.NotAfter.Format(time.RFC3339))
 	}
 	return nil
 }
@@ -296,7 +296,7 @@ func (s *Set) verifyServer(chain []*x509.Certificate) error {
 // they are.
 func (s *Set) Explain(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("its certificate is from another authority than %s: use folders from one `distgear certs` directory on both sides: %w", filepath.Join(s.dir, AuthorityFile), err)
+		return fmt.Errorf("its certificate is from another authority than %s: use certificates from one `distgear certs` directory on both sides: %w", filepath.Join(s.dir, AuthorityFile), err)
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
 		return fmt.Errorf("its certificate is for the hosts %q, not for %s: use one of them in the address, or add the host with `distgear certs --hub`: %w", hostsOf(e.Certificate), e.Host, err)
@@ -312,7 +312,7 @@ func (s *Set) Explain(err error) error {
 	case strings.Contains(text, "tls: expired certificate"):
 		return fmt.Errorf("%s has expired, or a clock is wrong: renew it (distgear certs --renew): %w", own, err)
 	case strings.Contains(text, "tls: unknown certificate authority"):
-		return fmt.Errorf("%s is from another authority than the server's ca.crt: use folders from one `distgear certs` directory on both sides: %w", own, err)
+		return fmt.Errorf("%s is from another authority than the server's ca.crt: use certificates from one `distgear certs` directory on both sides: %w", own, err)
 	case strings.Contains(text, "tls: bad certificate"):
 		return fmt.Errorf("the server refuses %s, and logs why: does it allow client authentication? %w", own, err)
 	}

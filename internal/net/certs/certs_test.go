@@ -185,7 +185,7 @@ func TestUnusableFolders(t *testing.T) {
 	for dir, want := range map[string]string{
 		root:                                   "ca.crt is missing",
 		node.dir:                               "want both",
-		filepath.Join(node.dir, AuthorityFile): "want a folder",
+		filepath.Join(node.dir, AuthorityFile): "want a directory",
 	} {
 		_, err := Open(dir, nil)
 		wantError(t, err, want)

@@ -43,7 +43,7 @@ func (v Validity) Describe(now time.Time) (text, remedy string) {
 			"change to a new authority, as docs/reference/rights.md describes; no restart is needed"
 	}
 	return fmt.Sprintf("its TLS certificate %s at %s, and new connections then fail", verb, end),
-		"renew it (`distgear certs DIR --renew`), and copy the folder to the machine; no restart is needed"
+		"renew it (`distgear certs DIR --renew`), and copy the renewed directory to the machine; no restart is needed"
 }
 
 // Validities returns the validity of the folder's own certificate, if it has one, and then that of its authority.

@@ -113,7 +113,7 @@ func prepareFolder(dir string) (crypto.Signer, []string, error) {
 	if _, err := os.Stat(filepath.Join(dir, CertificateFile)); err == nil {
 		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, CertificateFile), filepath.Join(dir, KeyFile))
 		if err != nil {
-			return nil, nil, fmt.Errorf("cannot be renewed; remove the folder to get a new key: %w", err)
+			return nil, nil, fmt.Errorf("cannot be renewed; remove its directory to get a new key: %w", err)
 		}
 		return pair.PrivateKey.(crypto.Signer), hostsOf(pair.Leaf), nil
 	}

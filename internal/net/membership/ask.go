@@ -23,7 +23,7 @@ const (
 )
 
 // errNoHub is Ask's error when no hub answers.
-var errNoHub = fmt.Errorf("%w: no hub answers (does one run? of three, do two?)", fault.ErrNoNode)
+var errNoHub = fmt.Errorf("%w: no hub responds (does one run? of three, do two?)", fault.ErrNoNode)
 
 // Asker sends read-only requests to the hub. It is safe for concurrent use.
 type Asker struct {

@@ -234,7 +234,7 @@ func (b *beater) handleAnswer(a answer) (sendNow bool) {
 func (b *beater) handleJoinReply(a answer) bool {
 	var r JoinReply
 	if err := decodeReply(&a.report, &r); err != nil {
-		b.session.warnOnce("cannot read the hub's answer to a join", err)
+		b.session.warnOnce("cannot read the hub's response to a join", err)
 		return false
 	}
 	if b.joined || b.fromDeposedHub(r.Stamp, a.request) {
@@ -270,7 +270,7 @@ func (b *beater) handleJoinReply(a answer) bool {
 func (b *beater) handleBeatReply(a answer) bool {
 	var r BeatReply
 	if err := decodeReply(&a.report, &r); err != nil {
-		b.session.warnOnce("cannot read the hub's answer to a beat", err)
+		b.session.warnOnce("cannot read the hub's response to a heartbeat", err)
 		return false
 	}
 

@@ -113,7 +113,7 @@ func (p *Placer) handling(v PlaceView, kind string) []*members.Member {
 // noHandlerError returns the error of a command for which there is no node. with names its labels. v may be nil.
 func (p *Placer) noHandlerError(v PlaceView, kind, with string) error {
 	if v != nil && len(p.handling(v, kind)) < len(v.Handling(kind)) {
-		return fmt.Errorf("%w: %w: no live node handles %q%s, and has the key that this node seals with", fault.ErrNoNode, fault.ErrSealed, kind, with)
+		return fmt.Errorf("%w: %w: no live node handles %q%s, and has the key that this node encrypts with", fault.ErrNoNode, fault.ErrSealed, kind, with)
 	}
 	return fmt.Errorf("%w: no live node handles %q%s", fault.ErrNoNode, kind, with)
 }

@@ -165,7 +165,7 @@ func (s *Session) notAdmittedError() error {
 	case !s.cfg.Conn.Up():
 		return fmt.Errorf("joining as %q: not connected", name)
 	default:
-		return fmt.Errorf("joining as %q: no hub of %q answered", name, strings.TrimPrefix(s.cfg.Prefix, "dg."))
+		return fmt.Errorf("joining as %q: no hub of %q responded", name, strings.TrimPrefix(s.cfg.Prefix, "dg."))
 	}
 }
 
@@ -291,7 +291,7 @@ func (s *Session) Leave(ctx context.Context) error {
 		}
 		if ctx.Err() != nil {
 			s.leaseEnd.Store(0)
-			return fmt.Errorf("leaving: the hub did not answer: %w", context.Cause(ctx))
+			return fmt.Errorf("leaving: the hub did not respond: %w", context.Cause(ctx))
 		}
 		if s.ctx.Err() != nil {
 			return ErrClosed
@@ -435,16 +435,16 @@ func decodeReply(rep *wire.Report, out any) error {
 		if rep.Error != nil {
 			return fmt.Errorf("the hub: %s", rep.Error.Message)
 		}
-		return errors.New("the hub did not answer")
+		return errors.New("the hub did not respond")
 	}
 
 	if err := json.Unmarshal(rep.Payload, out); err != nil {
-		return fmt.Errorf("the hub's answer: %w", err)
+		return fmt.Errorf("the hub's response: %w", err)
 	}
 	return nil
 }
 
 // warnOnce logs the session's first problem with a message, and drops later ones.
 func (s *Session) warnOnce(msg string, err error) {
-	s.warned.Do(func() { s.cfg.Logger.Warn(msg+" (told once)", "err", err) })
+	s.warned.Do(func() { s.cfg.Logger.Warn(msg+" (logged once)", "err", err) })
 }

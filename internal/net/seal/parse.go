@@ -26,7 +26,7 @@ const (
 func readKeys(path string) (*keyList, error) {
 	// Opening a pipe would block, and its content could not be read again.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return nil, errors.New("it is no regular file: name the file that has the keys")
+		return nil, errors.New("it is not a regular file: name the file that has the keys")
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -39,7 +39,7 @@ func readKeys(path string) (*keyList, error) {
 	case err != nil:
 		return nil, err
 	case len(data) > maxFileSize:
-		return nil, fmt.Errorf("it has more than %d bytes, so it is no list of keys", maxFileSize)
+		return nil, fmt.Errorf("it has more than %d bytes, so it is not a list of keys", maxFileSize)
 	case len(data) == keySize && !isText(string(data)):
 		k, err := newKey(data)
 		return &keyList{listed: []*Key{k}, seals: true}, err

@@ -45,7 +45,7 @@ func Load(setting string) (*Ring, error) {
 
 	list, err := parseKeys(setting)
 	if err != nil {
-		return nil, fmt.Errorf("it names no file that exists, and is no list of keys: %w", err)
+		return nil, fmt.Errorf("it names no file that exists, and is not a list of keys: %w", err)
 	}
 	r.replace(list)
 	return r, nil

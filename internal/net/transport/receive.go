@@ -235,13 +235,13 @@ func (e *Endpoint) handlePairMessage(life uint64, name, data []byte) {
 		return
 	}
 	e.malformedOnce.Do(func() {
-		e.cfg.Logger.Warn("dropped a message that is malformed, or speaks for another node (told once)", "from", string(name))
+		e.cfg.Logger.Warn("dropped a message that is malformed, or speaks for another node (logged once)", "from", string(name))
 	})
 }
 
 func (e *Endpoint) warnMalformed(data []byte) {
 	e.malformedOnce.Do(func() {
-		e.cfg.Logger.Warn("dropped a malformed message; another version or another program writes to this subject (told once)",
+		e.cfg.Logger.Warn("dropped a malformed message; another version or another program writes to this subject (logged once)",
 			"subject", e.subject(e.cfg.ID), "bytes", len(data))
 	})
 }

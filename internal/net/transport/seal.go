@@ -92,6 +92,6 @@ func messagePlace(header []byte, to ID) seal.Place { return seal.Message(string(
 func (e *Endpoint) warnUnopened(data []byte, err error) {
 	e.unopenedOnce.Do(func() {
 		r, _ := wire.Read(data) // openMessage has found its header
-		e.cfg.Logger.Warn("dropped a sealed message (told once)", "from", string(r.Name), "err", err)
+		e.cfg.Logger.Warn("dropped an encrypted message (logged once)", "from", string(r.Name), "err", err)
 	})
 }

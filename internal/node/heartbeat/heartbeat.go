@@ -58,7 +58,7 @@ func supervise[In, Out any](ctx context.Context, interval time.Duration, do func
 	}
 
 	attempt.Cancel(context.DeadlineExceeded)
-	hung := fmt.Sprintf("the attempt is taken for hung: it has reported no progress within its Heartbeat of %v", interval)
+	hung := fmt.Sprintf("the attempt is considered hung: it has reported no progress within its Heartbeat of %v", interval)
 	patience := time.NewTimer(min(interval, maxHungPatience))
 	defer patience.Stop()
 

@@ -76,7 +76,7 @@ func (r Reader) FromJSON(data []byte) (p tuples.Pattern, err error) {
 	case '[':
 		err = b.addTuple(text)
 	default:
-		err = fmt.Errorf(`%s is no pattern: want an object such as {"kind": "render"}, a list or a string`, text)
+		err = fmt.Errorf(`%s is not a pattern: want an object such as {"kind": "render"}, a list or a string`, text)
 	}
 	if err != nil {
 		return p, err
@@ -107,7 +107,7 @@ var (
 func (b *builder) addText(text string) (rest string, err error) {
 	head := firstTerm.FindStringSubmatch(text)
 	if head == nil {
-		return "", fmt.Errorf("%q is no comparison: want FIELD=VALUE, or one of > >= < <= ^= for the =; in a shell, put it in quotes", text)
+		return "", fmt.Errorf("%q is not a comparison: want FIELD=VALUE, or one of > >= < <= ^= for the =; in a shell, put it in quotes", text)
 	}
 	field, operator := head[1], head[2]
 	if field[0] == '"' {
@@ -135,7 +135,7 @@ func cutOperand(text, operator string) (v operand, rest string, err error) {
 	case strings.ContainsAny(trimmed[:1], `"{[`):
 		var value json.RawMessage
 		if err := json.NewDecoder(strings.NewReader(trimmed)).Decode(&value); err != nil {
-			return v, "", fmt.Errorf("the value is no JSON (%w); if it is a string, put it in quotes", err)
+			return v, "", fmt.Errorf("the value is not valid JSON (%w); if it is a string, put it in quotes", err)
 		}
 		return operand{json: string(value)}, trimmed[len(value):], nil
 	}
@@ -166,7 +166,7 @@ func bareOperand(word, operator string) (operand, error) {
 func timeOperand(text string) (operand, error) {
 	var t time.Time
 	if userjson.Decode([]byte(quote(text)), &t) != nil {
-		return operand{}, fmt.Errorf(`%s is no time with seconds and a zone, such as 2026-03-04T05:06:07+02:00 (in a URL, + is %%2B); to compare it as text, write FIELD>="%[1]s"`, text)
+		return operand{}, fmt.Errorf(`%s is not a time with seconds and a zone, such as 2026-03-04T05:06:07+02:00 (in a URL, + is %%2B); to compare it as text, write FIELD>="%[1]s"`, text)
 	}
 	return operand{quote(t.Format(time.RFC3339Nano)), true}, nil
 }

@@ -53,7 +53,7 @@ func TestParse_Refuses(t *testing.T) {
 		`n=1e9999999999999999`:       "exponent",
 		`at>2026-03-04T05:06:07`:     "a zone",
 		`{"at>": "2026-03-04 5:06"}`: "a zone",
-		`name="a`:                    "no JSON",
+		`name="a`:                    "not valid JSON",
 		`name='a`:                    "closing",
 		`a..b=1`:                     "not the name of a field",
 		`a>null`:                     "have an order",

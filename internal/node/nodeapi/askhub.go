@@ -23,7 +23,7 @@ func (n *Node) AskHub(ctx context.Context, kind string, question, answer any) er
 	}
 
 	if err := json.Unmarshal(reply, answer); err != nil {
-		return fmt.Errorf("%w: the hub's answer: %w", fault.ErrNoNode, err)
+		return fmt.Errorf("%w: the hub's response: %w", fault.ErrNoNode, err)
 	}
 	return nil
 }
@@ -40,7 +40,7 @@ func (n *Node) Inspect(ctx context.Context, q ledger.Query) (in ledger.Inspectio
 	}
 
 	if in.Error != "" {
-		return in, fmt.Errorf("%w: the hub cannot answer: %s", fault.ErrNoNode, in.Error)
+		return in, fmt.Errorf("%w: the hub cannot serve the request: %s", fault.ErrNoNode, in.Error)
 	}
 
 	n.OpenTexts(&in.Page)

@@ -55,7 +55,7 @@ func (n *Node) KeyForPlainWork(ctx context.Context) (*seal.Key, error) {
 
 	warning, _ := n.Value(plainWarningKey{}, func() any { return new(sync.Once) }).(*sync.Once)
 	warning.Do(func() {
-		n.Logger.Warn("runs and tasks that were begun without a key stay plain (told once)", "why", err)
+		n.Logger.Warn("runs and tasks that were begun without a key stay unencrypted (logged once)", "why", err)
 	})
 	return nil, nil
 }
@@ -72,7 +72,7 @@ func (n *Node) CheckPlain(kind string) error {
 	if len(handlers) == 0 || slices.ContainsFunc(handlers, func(m *members.Member) bool { return !m.Handles(sealed.KindSeals) }) {
 		return nil
 	}
-	return n.PlainError(fmt.Sprintf("the nodes that handle %q seal their values", kind))
+	return n.PlainError(fmt.Sprintf("the nodes that handle %q encrypt their values", kind))
 }
 
 // PlainError returns the error for a value that this node has not sent because it cannot seal.

@@ -106,7 +106,7 @@ func (c *clusterMap) perform(ctx context.Context, op *MapOp, call *mapCall) (a M
 	case a.Aux == machine.Full:
 		return a, value, m.fullError()
 	case op.TTL < 0 || op.Verb == proto.VerbMapTimeLeft:
-		return a, value, fmt.Errorf("%w: %s of %s %q: the hub is of a version that does not keep or tell times to live", ErrInvalid, op.What, m.Kind, m.Name)
+		return a, value, fmt.Errorf("%w: %s of %s %q: the hub is of a version that does not keep or report times to live", ErrInvalid, op.What, m.Kind, m.Name)
 	}
 	return a, value, fmt.Errorf("%w: %s of %s %q", ErrInvalid, op.What, m.Kind, m.Name)
 }

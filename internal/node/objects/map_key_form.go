@@ -188,7 +188,7 @@ func (m *MapCore) compareStoredKeys(ctx context.Context) (strays map[string]stri
 
 		switch {
 		case err != nil:
-			misfit = fmt.Sprintf("it has the key %s, which is no %v", showKey(stored), m.keyType)
+			misfit = fmt.Sprintf("it has the key %s, which is not a %v", showKey(stored), m.keyType)
 		case string(own) == string(stored):
 			fitting++
 		default:

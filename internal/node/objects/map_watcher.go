@@ -173,7 +173,7 @@ func (w *watcher) push(e MapItem) bool {
 	switch {
 	case w.err != nil:
 	case tooMany, tooLarge:
-		w.err = fmt.Errorf("%w: a watcher of map %q is %d changes behind; read again and watch anew", fault.ErrOverloaded, w.m.Name, len(w.items))
+		w.err = fmt.Errorf("%w: a watcher of map %q is %d changes behind; read again and start a new watch", fault.ErrOverloaded, w.m.Name, len(w.items))
 	default:
 		w.items = append(w.items, e)
 		w.bytes += e.size()
@@ -245,7 +245,7 @@ func (w *watcher) Output(o *proto.Output) (done bool) {
 		return false
 
 	case machine.Refused:
-		w.finish(fmt.Errorf("%w: the node of a watcher of map %q is too far behind; read again and watch anew", fault.ErrOverloaded, w.m.Name))
+		w.finish(fmt.Errorf("%w: the node of a watcher of map %q is too far behind; read again and start a new watch", fault.ErrOverloaded, w.m.Name))
 	case machine.Gone:
 		w.finish(w.m.userError("watch", ledger.ErrGone))
 	default:

@@ -134,7 +134,7 @@ func (s *Space) Write(ctx context.Context, n int, ttl int64, encode Encoder) (fi
 			return 0, err
 		}
 		if c.sent = tuples.AppendRecord(c.sent, &tuples.Record{TTL: ttl, Data: c.scratch}); len(c.sent) > tuples.MaxAnswer {
-			return 0, fmt.Errorf("%w: one write to space %q has at most %d KiB, which is reached at entry %d of %d; write fewer at once",
+			return 0, fmt.Errorf("%w: one write to space %q has at most %d KiB, which is reached at entry %d of %d; write fewer at a time",
 				ErrInvalid, s.Name, tuples.MaxAnswer>>10, i+1, n)
 		}
 	}

@@ -174,7 +174,7 @@ func (w *SpaceWatch) Output(o *proto.Output) (done bool) {
 }
 
 func (w *SpaceWatch) slowError() error {
-	return fmt.Errorf("%w: a watcher of space %q is too far behind; watch anew, and then list", fault.ErrOverloaded, w.s.Name)
+	return fmt.Errorf("%w: a watcher of space %q is too far behind; start a new watch, and then list", fault.ErrOverloaded, w.s.Name)
 }
 
 // push keeps a change. It returns false if the watch ends because there is no room.

@@ -171,7 +171,7 @@ func (tx *Tx) Fail(err error) error {
 // Wait ends the attempt. The next one begins when something that it has read changes.
 func (tx *Tx) Wait() error {
 	if tx.reads == 0 {
-		return tx.Fail(fmt.Errorf("%w: a transaction that has read nothing would wait for ever", ErrInvalid))
+		return tx.Fail(fmt.Errorf("%w: a transaction that has read nothing would wait forever", ErrInvalid))
 	}
 	return tx.Fail(errWait)
 }
@@ -316,7 +316,7 @@ func (tx *Tx) attempt(f func(*TxHandle) error, mayWait bool) (conflict *Conflict
 // noRoom is the error of a commit whose changes do not fit into an object.
 type noRoom struct{ part txPart }
 
-func (*noRoom) Error() string { return "no room" }
+func (*noRoom) Error() string { return "no space" }
 
 // backOff waits for a random time that grows with the number of conflicts in a row, so that rivals spread
 // out. It returns early if ctx ends.

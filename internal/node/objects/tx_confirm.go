@@ -145,7 +145,7 @@ func (tx *Tx) confirm(why purpose, read func(*steps)) error {
 				p.forgetChanged()
 			}
 			if !errors.Is(err, ledger.ErrLost) {
-				err = fmt.Errorf("%w: the transaction was sent, and not answered: %w", fault.ErrUnknown, err)
+				err = fmt.Errorf("%w: the transaction was sent, but no response arrived: %w", fault.ErrUnknown, err)
 			}
 		}
 		return tx.userError(err)

@@ -89,7 +89,7 @@ func (st *NamedStep) fail(sentinel error, format string, args ...any) *NamedErro
 func (st *NamedStep) refused(verdict proto.Verdict) *NamedError {
 	switch {
 	case verdict == proto.NoRoom:
-		return st.fail(ErrConflict, "%s has no room", st.describe())
+		return st.fail(ErrConflict, "%s is full", st.describe())
 	case verdict == proto.OtherKind:
 		return st.fail(ErrMismatch, "%q is not a %s", st.Name, st.Verb.Kind())
 	case verdict != proto.Overtaken:

@@ -108,7 +108,7 @@ func (p *spacePart) ask(q *tuples.Query) (a stepAnswer, err error) {
 
 	p.tx.farReads = true
 	if into.code == machine.OK && into.aux == tuples.Truncated {
-		return a, p.tx.Fail(fmt.Errorf("%w: a transaction reads at most %d KiB of space %q at once; narrow the pattern", ErrInvalid, tuples.MaxAnswer>>10, p.base.Name))
+		return a, p.tx.Fail(fmt.Errorf("%w: a transaction reads at most %d KiB of space %q at a time; narrow the pattern", ErrInvalid, tuples.MaxAnswer>>10, p.base.Name))
 	}
 	return *into, nil
 }

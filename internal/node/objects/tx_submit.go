@@ -87,9 +87,9 @@ func (p *submitPart) addChanges(s *steps) {
 
 func (p *submitPart) awaitRoom() error {
 	if p.work.IsRun() {
-		return fmt.Errorf("%w: the hub has no room for %s; nothing was changed", fault.ErrOverloaded, p.work)
+		return fmt.Errorf("%w: the hub has no space for %s; nothing was changed", fault.ErrOverloaded, p.work)
 	}
-	return fmt.Errorf("%w: %w: %s has no room for %s; nothing was changed", fault.ErrOverloaded, txwork.ErrFull, p.base.Describe(), p.work)
+	return fmt.Errorf("%w: %w: %s has no capacity for %s; nothing was changed", fault.ErrOverloaded, txwork.ErrFull, p.base.Describe(), p.work)
 }
 
 func (p *submitPart) end(committed bool) {

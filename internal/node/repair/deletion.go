@@ -117,7 +117,7 @@ func Operate(ctx context.Context, executor *ledger.Object, op proto.Op) (ledger.
 
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return answer, fmt.Errorf("%w: the ledger has not answered: %w", fault.ErrUnknown, context.Cause(ctx))
+		return answer, fmt.Errorf("%w: the ledger has not responded: %w", fault.ErrUnknown, context.Cause(ctx))
 	case err != nil:
 		return answer, ledger.UserError(err, ledger.Wording{Subject: "executor " + executor.Name(), Lost: func() error {
 			return fmt.Errorf("%w: the session with the hub was lost: try again", fault.ErrUnknown)

@@ -136,7 +136,7 @@ func recordedWinner(branches []*branch) (int, error) {
 	for i, b := range branches {
 		switch {
 		case b.last == 0 && b.err == nil:
-			return -1, fmt.Errorf("%w: First: branch %d has returned without a step, a sleep or a signal under its own context, so a replay could not tell when it ended", fault.ErrInvalid, i)
+			return -1, fmt.Errorf("%w: First: branch %d has returned without a step, a sleep or a signal under its own context, so a replay could not determine when it ended", fault.ErrInvalid, i)
 		case b.last == 0 && !isCancellation(b.err): // its call was refused, as it will be in a replay
 			return i, b.err
 		case b.last != 0 && (winner < 0 || b.beats(branches[winner])):

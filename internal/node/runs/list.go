@@ -174,7 +174,7 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 	page, err := l.Durable.List(ctx, q.event, state, runs, q.after)
 	if err == nil && !page.Searched && l.filter.Labels[runlog.ScheduleLabel] != "" {
 		// Such a hub has no labels, so its runs rightly match no other search by label.
-		err = fmt.Errorf("%w: the hub is of a release that does not tell the runs of a schedule: upgrade it", fault.ErrInvalid)
+		err = fmt.Errorf("%w: the hub is of a release that does not list the runs of a schedule: upgrade it", fault.ErrInvalid)
 	}
 	if err != nil {
 		l.ledgerErr = err
@@ -257,9 +257,9 @@ func (l *listing) missing() error {
 	case errors.Is(err, fault.ErrNoNode), errors.Is(err, fault.ErrInvalid):
 		return fmt.Errorf("the list lacks durable runs: %w", err)
 	case err != nil: // such as ledgerPatience, which the caller must not take for its own deadline
-		return fmt.Errorf("the list lacks durable runs: %w: no hub answers: %s", fault.ErrNoNode, err.Error())
+		return fmt.Errorf("the list lacks durable runs: %w: no hub responds: %s", fault.ErrNoNode, err.Error())
 	case len(l.silent) > 0:
-		return fmt.Errorf("the list may lack runs: %w: no answer from %s", fault.ErrNoNode, fault.Names(l.silent))
+		return fmt.Errorf("the list may lack runs: %w: no response from %s", fault.ErrNoNode, fault.Names(l.silent))
 	}
 	return nil
 }

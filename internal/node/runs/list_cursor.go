@@ -94,7 +94,7 @@ var (
 	errNoCursor      = errors.New(`is not a cursor of a list of runs: pass the "next" of the previous page`)
 	errDamagedCursor = errors.New(`was cut off or changed: pass the "next" of the previous page as it is`)
 	errOtherFilter   = errors.New("belongs to a list with other labels, events or states: repeat those of the first page")
-	errGap           = errors.New("follows a page that may lack runs, because the hub or a node did not answer: ask for that page again")
+	errGap           = errors.New("follows a page that may lack runs, because the hub or a node did not respond: ask for that page again")
 )
 
 // cursor encodes the place for the list of a filter with a checksum.

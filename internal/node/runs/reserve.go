@@ -212,7 +212,7 @@ func undecidedError(id record.RunID, silent []membership.Place) error {
 		}
 		missing = fault.Names(names) + ", which may have it"
 	}
-	return fmt.Errorf("%w: run %s was not begun, for lack of an answer from %s: raise it again with the same ID", fault.ErrNoNode, id, missing)
+	return fmt.Errorf("%w: run %s was not begun, because no response came from %s: raise it again with the same ID", fault.ErrNoNode, id, missing)
 }
 
 // askEach asks rivals at once, and returns those that have answered idFree, or a *Detour.

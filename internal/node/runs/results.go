@@ -17,7 +17,7 @@ func (d *drive) fetchResult(a *attempt, r *wire.Report) bool {
 	ref := append([]byte(nil), r.Payload...)
 	d.host.FetchResult(ref, func(result []byte, err error) {
 		if err != nil {
-			a.Report(fault.Report(fmt.Errorf("it has succeeded, but its result cannot be had: %w", err)))
+			a.Report(fault.Report(fmt.Errorf("it has succeeded, but its result cannot be retrieved: %w", err)))
 		} else if d := a.enterDrive(); d != nil {
 			d.handleReport(a, &wire.Report{Outcome: wire.OK, Over: true, Payload: result})
 			d.discardResult(ref)

@@ -191,7 +191,7 @@ func (r *runRepair) checkParentWaits(ctx context.Context, id record.RunID) error
 			}
 		}
 	}
-	return skip(fmt.Sprintf("its parent %s has taken the failure, and goes on", parentID))
+	return skip(fmt.Sprintf("its parent %s has handled the failure, and continues", parentID))
 }
 
 // parentOf returns the ID of the run of which a run is a step. That step's key is the child's ID.

@@ -30,7 +30,7 @@ func (r *runRepair) checkLeftNothing(ctx context.Context, children []string) err
 		case err != nil:
 			return err
 		case child.Round > 0 || !child.State.Final() || len(child.view.Journal) == 0 && len(child.view.Summary) > 0:
-			return doubt(fmt.Sprintf("the journal of its child %s does not tell all that the child has done", id))
+			return doubt(fmt.Sprintf("the journal of its child %s does not record everything that the child has done", id))
 		}
 
 		step, descendants, err := standingIn(child)
@@ -68,7 +68,7 @@ func stepStates(run *foundRun) [][]string {
 }
 
 // forceHint ends the text of a doubt.
-const forceHint = ": force the retry if that is right"
+const forceHint = ": force the retry if that is acceptable"
 
 // doubt returns the skip for a retry that Force would allow.
 func doubt(why string) error { return skip(why + forceHint) }

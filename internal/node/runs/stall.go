@@ -402,7 +402,7 @@ func doubtAboutMissing(missing []*journal.Call) string {
 			return fmt.Sprintf("its step %s/%s was sent, and the handler may repeat it under another name", c.Plan.Shape.Name, c.Plan.Shape.Steps[i].Name)
 		}
 	}
-	return "the handler would go on without " + missing[0].String()
+	return "the handler would continue without " + missing[0].String()
 }
 
 // handlerEnd is blockedCall.what for a handler that has returned.

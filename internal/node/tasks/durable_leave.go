@@ -79,7 +79,7 @@ func (l *durableListener) Left() {
 	}
 
 	for _, e := range q.entries {
-		err := fmt.Errorf("%w: %w: task %s goes on without this node: find it by its ID from another", fault.ErrUnknown, fault.ErrLeft, e.id)
+		err := fmt.Errorf("%w: %w: task %s continues without this node: find it by its ID from another", fault.ErrUnknown, fault.ErrLeft, e.id)
 		if e.state != entryAccepted {
 			err = fmt.Errorf("%w: submitting task %s: %w", fault.ErrUnknown, e.id, fault.ErrLeft)
 		}

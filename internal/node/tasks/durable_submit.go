@@ -395,7 +395,7 @@ func (q *ledgerQueue) abandonOp(b *submitOp, pick func(*durableEntry) bool, why 
 	picked := false
 	for _, e := range b.entries {
 		if e.state == entrySent && pick(e) {
-			e.abandoned, picked = fmt.Errorf("task %s was not submitted: gave up waiting for room: %w", e.id, why), true
+			e.abandoned, picked = fmt.Errorf("task %s was not submitted: gave up waiting for capacity: %w", e.id, why), true
 		}
 	}
 	if picked && !b.abandoned {

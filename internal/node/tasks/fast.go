@@ -359,7 +359,7 @@ func (f *FastQueue) awaitCapacity(ctx context.Context, who machine.Who, opts tas
 	if f.closedErr != nil && err == nil {
 		return w.accepted, f.closedErr
 	}
-	return w.accepted, fmt.Errorf("%w: gave up waiting for room: %w", ErrFull, err)
+	return w.accepted, fmt.Errorf("%w: gave up waiting for capacity: %w", ErrFull, err)
 }
 
 // abandon takes back the jobs of a blocked submission that are not accepted yet.

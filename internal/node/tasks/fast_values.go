@@ -135,7 +135,7 @@ func (x *fastResultFetch) Run() {
 		if f.ctx.Err() != nil {
 			err = fault.ErrLeft
 		}
-		j.End(fmt.Errorf("task %s of %s is OK, but its result of %d bytes, which %s stored, cannot be had: %w", j.ID(), j.spec.Kind, x.ref.Size, x.node, err))
+		j.End(fmt.Errorf("task %s of %s is OK, but its result of %d bytes, which %s stored, cannot be retrieved: %w", j.ID(), j.spec.Kind, x.ref.Size, x.node, err))
 	} else {
 		j.Report(f.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: b}, x.node)
 	}

@@ -107,7 +107,7 @@ func (q *NotedQueue) Admits(ctx context.Context, w *txwork.Work, earlier int) er
 	case errors.Is(err, taskqueue.ErrConflict):
 		return w.ConflictError()
 	case errors.Is(err, taskqueue.ErrFull):
-		return fmt.Errorf("%w: %w: executor %q has no room for %s", fault.ErrOverloaded, ErrFull, f.name, w)
+		return fmt.Errorf("%w: %w: executor %q has no capacity for %s", fault.ErrOverloaded, ErrFull, f.name, w)
 	default:
 		return taskError(err)
 	}

@@ -89,7 +89,7 @@ func (a *durableAttempt) open(in []byte, own *seal.Key) (err error) {
 func (q *ledgerQueue) reportResult(j *Job, id string, payload []byte) {
 	payload, err := q.node.Keys.Open(payload, seal.Result(id))
 	if err != nil {
-		j.End(fmt.Errorf("task %s is OK, but its result cannot be had: %w", id, err))
+		j.End(fmt.Errorf("task %s is OK, but its result cannot be retrieved: %w", id, err))
 		return
 	}
 	j.Report(q.node, &wire.Report{Outcome: wire.OK, Over: true, Payload: payload}, "")

@@ -96,7 +96,7 @@ func (c *Checker) serveSameInput(_ context.Context, _ cluster.NodeName, w *wire.
 
 	t := c.InputType(q.Event)
 	if t == nil {
-		return nil, fmt.Errorf("%w: here nobody can compare inputs of %q", fault.ErrNoNode, q.Event)
+		return nil, fmt.Errorf("%w: this node cannot compare inputs of %q", fault.ErrNoNode, q.Event)
 	}
 	return json.Marshal(codec.Same(t, q.A, q.B))
 }

@@ -69,7 +69,7 @@ func TestConfigFile_TokenAndBackup(t *testing.T) {
 		{"backup new --follow --interval 5m --hub " + urls.Hub, command.NeverRan, "30s"},
 		{"backup new --retain 7d --hub " + urls.Hub, command.Usage, "--retain needs --follow"},
 		{"backup new --at 5m --hub " + urls.Hub, command.Usage, "--at needs --verify"},
-		{"restore copy new --at=", command.Usage, "is no time"},
+		{"restore copy new --at=", command.Usage, "is not a time"},
 		{"restore copy new --at 0001-01-01T00:00:00Z", command.Usage, "before any backup"},
 		{"restore copy new --before 0", command.Usage, "numbered from 1"},
 		{"restore copy new --at 5m", command.NeverRan, "only one moment"},

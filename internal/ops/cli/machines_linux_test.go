@@ -156,7 +156,7 @@ func TestWorkers(t *testing.T) {
 	startWorker(viewer, "w0").expect(3, "worker w0: ", "needs the right join")
 	as(machine, "run", "-workers", "1", stay).expect(3, "cannot ask for workers", "needs the right upload")
 	as(machine, "worker").expect(2, "give --run")
-	as(machine, "worker", "--run", "*", "--dir", filepath.Join(dir, "rights.yaml")).expect(3, "cannot write to the folder", "--dir")
+	as(machine, "worker", "--run", "*", "--dir", filepath.Join(dir, "rights.yaml")).expect(3, "cannot write to the directory", "--dir")
 
 	w1 := startWorker(machine, "w1")
 	w1.await("waiting for runs")
@@ -184,7 +184,7 @@ func TestWorkers(t *testing.T) {
 	// A member ends with its worker.
 	_ = w3.cmd.Process.Signal(syscall.SIGTERM)
 	w3.await("leaving the run")
-	first.expect(0, "cannot write to the folder")
+	first.expect(0, "cannot write to the directory")
 	w3.expect(0)
 
 	// The first worker gets this build as a difference from the one that it has.

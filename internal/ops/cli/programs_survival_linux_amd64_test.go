@@ -14,7 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-const goesOn = "was lost; the program goes on\n"
+const goesOn = "was lost; the program continues\n"
 
 // A poolRun is home of testdata/pool.
 type poolRun struct {
@@ -83,7 +83,7 @@ func (b *background) process(text string) (pid int) {
 // as the proof that `distgear run` works.
 func TestSurvival(t *testing.T) {
 	t.Parallel()
-	startBackground(t, []string{"DISTGEAR_GRACE=soon"}, "distgear", "worker").expect(3, `DISTGEAR_GRACE: "soon" is no duration`)
+	startBackground(t, []string{"DISTGEAR_GRACE=soon"}, "distgear", "worker").expect(3, `DISTGEAR_GRACE: "soon" is not a duration`)
 
 	built := filepath.Join(t.TempDir(), "pool")
 	startBackground(t, []string{fastCompiler}, "distgear", "build", "-spread", "all", "-ldflags=-s -w", "-o", built, "./testdata/pool").expect(0)

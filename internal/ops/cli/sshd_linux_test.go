@@ -161,12 +161,12 @@ func TestSSHD_Hosts(t *testing.T) {
 	t.Run("faulty hosts", func(t *testing.T) {
 		faults := []string{
 			"host down: ssh: connect to host 127.0.0.1 port 22: Connection refused", "host stranger: ", "Permission denied (",
-			"host full: cannot write to the folder " + l.cache("full") + "/programs: No space left on device",
-			"host noexec: programs in the folder " + l.cache("noexec") + "/programs cannot be executed", "host arm: it is linux/riscv64",
+			"host full: cannot write to the directory " + l.cache("full") + "/programs: No space left on device",
+			"host noexec: programs in the directory " + l.cache("noexec") + "/programs cannot be executed", "host arm: it is linux/riscv64",
 		}
 		const hosts = " -hosts a,down,stranger,full,noexec,arm -spread all "
 		l.start(t, "distgear run"+hosts+stay).expect(3, append(faults, "-allow-missing")...)
-		l.start(t, "distgear run -allow-missing"+hosts+stay).expect(0, append(faults, "goes on without down, stranger, full, noexec, arm\nprocesses: 2\n")...)
+		l.start(t, "distgear run -allow-missing"+hosts+stay).expect(0, append(faults, "continues without down, stranger, full, noexec, arm\nprocesses: 2\n")...)
 
 		l.awaitNoProcess(t)
 		for _, host := range []string{"full", "noexec"} {
@@ -211,7 +211,7 @@ func TestSSHD_Hosts(t *testing.T) {
 				_ = syscall.Kill(pid, signal)
 			}
 		}
-		run.await("process 2 (a on machine-a) was lost; the program goes on")
+		run.await("process 2 (a on machine-a) was lost; the program continues")
 		run.await("host a is back")
 		run.await("host b: its member was asked to leave")
 		if left := processesFrom(l.cache("b")); len(left) > 0 {

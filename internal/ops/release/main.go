@@ -42,7 +42,7 @@ type release struct {
 
 func main() {
 	r := release{source: "."}
-	flag.StringVar(&r.out, "o", "dist", "`folder` for the archives")
+	flag.StringVar(&r.out, "o", "dist", "`directory` for the archives")
 	flag.BoolVar(&r.draft, "draft", false, "build the working tree with your settings of Go: quick, but not reproducible elsewhere")
 	flag.Parse()
 

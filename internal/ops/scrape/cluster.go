@@ -27,7 +27,7 @@ func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector, handled func
 
 	status, err := inspect(ctx, ledger.Query{What: ledger.Status})
 	up := err == nil && status.Hub != nil
-	s.add("distgear_hub_up", "1 if the deciding hub has answered this scrape.", oneIf(up))
+	s.add("distgear_hub_up", "1 if the deciding hub has responded to this scrape.", oneIf(up))
 	if !up {
 		return
 	}
@@ -95,7 +95,7 @@ func (s *Scrape) addObjects(p *proto.Page, handled func(event string) bool) {
 		s.add("distgear_queue_items", "Items in the queue.", float64(q.Length), "queue", q.Name)
 		s.add("distgear_queue_capacity_items", "Items that the queue may hold; 0 means no bound.", float64(q.Capacity), "queue", q.Name)
 		s.add("distgear_queue_waiting_takers", "Requests that wait for an item.", float64(q.Takers), "queue", q.Name)
-		s.add("distgear_queue_waiting_putters", "Requests that wait for room.", float64(q.Putters), "queue", q.Name)
+		s.add("distgear_queue_waiting_putters", "Requests that wait for space in the queue.", float64(q.Putters), "queue", q.Name)
 	}
 
 	for _, x := range p.Spaces {
@@ -118,7 +118,7 @@ func (s *Scrape) addObjects(p *proto.Page, handled func(event string) bool) {
 		}
 	}
 	if len(p.Executors) > 0 { // each has the hub's verdict
-		s.add("distgear_archive_full", "1 if the hub refuses new runs and tasks, since it has no room for ended ones.", oneIf(p.Executors[0].NoRoom))
+		s.add("distgear_archive_full", "1 if the hub refuses new runs and tasks, since it has no space for ended ones.", oneIf(p.Executors[0].NoRoom))
 	}
 
 	for _, o := range p.Objects {
@@ -193,11 +193,11 @@ func (s *Scrape) addExecutor(x *proto.ExecutorState, now int64, inLedger bool) {
 		add("distgear_executor_tasks", "Tasks that have not ended.", float64(n), "state", state)
 	}
 	add("distgear_executor_tasks_ended_total", "Tasks that have ended.", float64(x.Total))
-	add("distgear_executor_tasks_failed_total", "Tasks that have failed for good, or missed their deadline.", float64(x.Failed))
+	add("distgear_executor_tasks_failed_total", "Tasks that have failed permanently, or missed their deadline.", float64(x.Failed))
 	add("distgear_executor_tasks_hung", "Tasks that have not returned long after their Timeout.", float64(x.Hung))
 	add("distgear_executor_oldest_ready_seconds", "Age of the oldest task that waits for a worker.", oldestReady(x, now))
 	add("distgear_executor_workers", "Workers of the executor.", float64(x.Workers))
-	add("distgear_executor_slots", "Tasks that its workers can run at once.", float64(x.Slots))
+	add("distgear_executor_slots", "Tasks that its workers can run concurrently.", float64(x.Slots))
 	add("distgear_executor_paused", "1 if the executor is paused.", oneIf(x.Paused != ""))
 	add("distgear_executor_unserved", "1 if tasks or schedules wait for an action that no worker offers.", oneIf(len(x.Unserved) > 0))
 

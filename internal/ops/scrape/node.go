@@ -73,7 +73,7 @@ func (s *Scrape) addDurations(name, help string, f *observe.Family, label string
 func (s *Scrape) addLocks(m *observe.Meters) {
 	s.add("distgear_lock_acquisitions_total", "Acquisitions of locks by the node's goroutines.", float64(m.LockAcquisitions.Read()))
 	s.add("distgear_lock_handoffs_total", "Times that the node had to pass a lock on to a node that waited.", float64(m.LockHandoffs.Load()))
-	s.addHistogram("distgear_lock_wait_seconds", "Waits for a lock that the node could not grant at once.", m.LockWait.Read())
+	s.addHistogram("distgear_lock_wait_seconds", "Waits for a lock that the node could not grant immediately.", m.LockWait.Read())
 	s.addHistogram("distgear_lock_hold_seconds", "Time from the acquisition of a lock to its release.", m.LockHold.Read())
 }
 

@@ -134,7 +134,7 @@ func (b *Builder) checkFlags() error {
 		{"asan", "false", "it needs C code"},
 		{"buildmode", "default exe", "all processes must have the same addresses"},
 		{"linkshared", "false", "all processes must have the same addresses"},
-		{"compiler", "gc", "only Go's own compiler can weave"},
+		{"compiler", "gc", "only Go's own compiler can instrument a program"},
 	} {
 		if value := b.flag(rule.name); value != "" && !slices.Contains(strings.Fields(rule.allowed), value) {
 			faults = append(faults, fmt.Errorf("cannot build with -%s=%s: %s", rule.name, value, rule.why))

@@ -114,9 +114,9 @@ func (c *checker) addClock(s *summary, site ast.Expr, name string) {
 	case "Until":
 		found.Do = "wait with Run.SleepUntil, or use t.Sub(Run.Now())"
 	case "Sleep":
-		found.What, found.Do = "time.Sleep occupies the node, and begins anew when the run resumes", "use Run.Sleep"
+		found.What, found.Do = "time.Sleep occupies the node, and restarts when the run resumes", "use Run.Sleep"
 	case "After", "AfterFunc", "NewTimer", "NewTicker", "Tick":
-		found.What = "time." + name + " makes a timer that begins anew when the run resumes"
+		found.What = "time." + name + " makes a timer that restarts when the run resumes"
 		found.Do = "use Run.Sleep; for a time limit, Run.ReceiveWithin or Run.First"
 	default:
 		return

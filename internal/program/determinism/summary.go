@@ -81,7 +81,7 @@ func (c *checker) summarizeCall(call *ast.CallExpr) *summary {
 		return s
 	}
 	if field := c.variable(call.Fun); field != nil && field.IsField() && field.Pkg().Path() == Library && matches(field.Name(), "Do Undo") {
-		c.report(s, call, slip{Code: codeEffect, What: "a direct call of Action." + field.Name() + " is no step, and " + repeated, Do: "use Action.Run"})
+		c.report(s, call, slip{Code: codeEffect, What: "a direct call of Action." + field.Name() + " is not a step, and " + repeated, Do: "use Action.Run"})
 		return s
 	}
 

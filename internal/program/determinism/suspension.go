@@ -196,7 +196,7 @@ func (s *pathSearch) execute(n ast.Node, p *path) bool {
 	for inner := range ownNodes(n) {
 		switch name := s.calleeName(inner); {
 		case p.hasBegun && s.effects[inner]:
-			s.outcome = "the handler goes on to the effect at " + s.place(inner.Pos()) + " too early"
+			s.outcome = "the handler proceeds to the effect at " + s.place(inner.Pos()) + " too early"
 			return false
 		case matches(name, fatal):
 			// Only a crash on the error is certain. Another may guard against what cannot happen.

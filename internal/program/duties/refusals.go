@@ -32,7 +32,7 @@ func (m *marker) refuse(k *mark) error {
 	for _, statement := range copied {
 		for node := range ast.Preorder(statement) {
 			if spec, ok := node.(*ast.TypeSpec); ok && !spec.Assign.IsValid() {
-				return fmt.Errorf("the code that an heir runs declares the type %s at %s; declare it earlier, or outside the function", spec.Name, m.place(spec))
+				return fmt.Errorf("the code that a successor runs declares the type %s at %s; declare it earlier, or outside the function", spec.Name, m.place(spec))
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func (m *marker) refuseRest(k *mark) error {
 			return errors.New("no statement follows this one in its function; if it cleans up itself, write from instead of after")
 		}
 		if name := firstDeclared(rest, statement.Pos(), statement.End()); name != nil {
-			return fmt.Errorf("the statements behind this one use %s, which it declares; write from instead of after", name)
+			return fmt.Errorf("the statements after this one use %s, which it declares; write from instead of after", name)
 		}
 	}
 
@@ -65,9 +65,9 @@ func (m *marker) refuseRest(k *mark) error {
 }
 
 func (m *marker) refuseProvisional(k *mark, copied []ast.Stmt) error {
-	const remedy = "; name the statement behind the registration with from instead"
+	const remedy = "; name the statement after the registration with from instead"
 	if name := firstDeclared(copied, k.Since.End(), copied[0].Pos()); name != nil {
-		return fmt.Errorf("%s does not exist yet behind %s%s", name, m.place(k.Since), remedy)
+		return fmt.Errorf("%s does not exist yet after %s%s", name, m.place(k.Since), remedy)
 	}
 	if k.entry.Kind.IsPosition() {
 		return nil
@@ -84,7 +84,7 @@ func (m *marker) refuseProvisional(k *mark, copied []ast.Stmt) error {
 		call, isCall := node.(*ast.CallExpr)
 		receive, isUnary := node.(*ast.UnaryExpr)
 		if isCall && call != k.call() && !hasNoEffect(call) || isUnary && receive.Op == token.ARROW {
-			err = fmt.Errorf("with since, an heir would have to evaluate %s%s", types.ExprString(node.(ast.Expr)), remedy)
+			err = fmt.Errorf("with since, a successor would have to evaluate %s%s", types.ExprString(node.(ast.Expr)), remedy)
 		}
 		return err == nil && bodyOf(node) == nil
 	})

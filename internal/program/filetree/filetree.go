@@ -66,7 +66,7 @@ func List(dir string, paths []string) (*Tree, error) {
 			return nil, err
 		}
 		if !info.IsDir() && !info.Mode().IsRegular() {
-			return nil, fmt.Errorf("%s is neither a regular file nor a folder", path)
+			return nil, fmt.Errorf("%s is neither a regular file nor a directory", path)
 		}
 		if err := l.add(Entry{name, path, info}, nil); err != nil {
 			return nil, err
@@ -106,9 +106,9 @@ func (l *lister) add(e Entry, above []fs.FileInfo) error {
 		case err != nil:
 			return err
 		case !info.IsDir() && !info.Mode().IsRegular():
-			l.LeftOut = append(l.LeftOut, path+" is left out: it is neither a regular file nor a folder")
+			l.LeftOut = append(l.LeftOut, path+" is left out: it is neither a regular file nor a directory")
 		case slices.ContainsFunc(above, func(folder fs.FileInfo) bool { return os.SameFile(folder, info) }):
-			l.LeftOut = append(l.LeftOut, path+" is left out: it leads to a folder above it")
+			l.LeftOut = append(l.LeftOut, path+" is left out: it leads to a directory above it")
 		default:
 			if err := l.add(Entry{filepath.Join(e.Name, child.Name()), path, info}, above); err != nil {
 				return err

@@ -307,7 +307,7 @@ func (f *Front) borrowListeners(t *term) {
 		}
 		if err != nil {
 			f.sayOnce(fmt.Sprintf("the active copy has opened %s after its join, and this standby cannot take clients there: %v; "+
-				"let the server listen before it joins, or send them to the copy whose probe answers /active with 200", wanted.Address, err))
+				"let the server listen before it joins, or send them to the copy whose probe responds to /active with 200", wanted.Address, err))
 		}
 	}
 }

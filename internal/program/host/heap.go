@@ -138,7 +138,7 @@ func (h *Host) work() {
 // awaitDisk returns when the file has taken the changes that it refused, or the run has ended. It
 // releases mu while it waits.
 func (h *Host) awaitDisk() {
-	h.notifyUser(fmt.Sprintf("the program waits until there is room for its shared memory in %s: %v; %s chooses another folder",
+	h.notifyUser(fmt.Sprintf("the program waits until there is space for its shared memory in %s: %v; %s chooses another directory",
 		disk.TempDir(), h.pool.Err(), disk.EnvTempDir))
 
 	for h.diskIsFull() {
@@ -158,7 +158,7 @@ func (h *Host) awaitDisk() {
 	for _, p := range h.processes {
 		p.readWhenFull = 0
 	}
-	h.notifyUser("there is room again, and the program goes on")
+	h.notifyUser("there is space again, and the program continues")
 }
 
 // notifyUser releases mu meanwhile, since a terminal may block.

@@ -74,7 +74,7 @@ func TestHeap_WaitsForAFullDisk(t *testing.T) {
 				sent.Store(true)
 			}()
 			line := <-lines
-			if synctest.Wait(); sent.Load() || !strings.Contains(line, "waits until there is room") {
+			if synctest.Wait(); sent.Load() || !strings.Contains(line, "waits until there is space") {
 				t.Errorf("the host has taken all: %v; it says %q", sent.Load(), line)
 			}
 
@@ -86,7 +86,7 @@ func TestHeap_WaitsForAFullDisk(t *testing.T) {
 			}
 			h.SetQuota(0)
 			array.Expect(t, member.Peer, nil)
-			if line, u := <-lines, h.HeapUsage(); !strings.Contains(line, "goes on") || u.InMemory > memory || u.Bytes != 12<<20 {
+			if line, u := <-lines, h.HeapUsage(); !strings.Contains(line, "continues") || u.InMemory > memory || u.Bytes != 12<<20 {
 				t.Errorf("the host says %q, and has %+v", line, u)
 			}
 		})

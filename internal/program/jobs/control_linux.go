@@ -36,7 +36,7 @@ func (f folder) serveControl(answer func(request) reply) error {
 	return f.withSocket(func(address *net.UnixAddr) error {
 		listener, err := net.ListenUnix("unix", address)
 		if err != nil {
-			return fmt.Errorf("cannot make a socket in %s: %w; %s names another folder", f, errors.Unwrap(err), EnvFolder)
+			return fmt.Errorf("cannot make a socket in %s: %w; %s names another directory", f, errors.Unwrap(err), EnvFolder)
 		}
 
 		go func() {
@@ -80,7 +80,7 @@ func (f folder) askKeeper(r request) (got reply, err error) {
 	case errors.Is(err, os.ErrNotExist):
 		return got, fmt.Errorf("the job is only starting: its socket %w", os.ErrNotExist)
 	case err != nil:
-		return got, fmt.Errorf("the job's process on %s does not answer", here)
+		return got, fmt.Errorf("the job's process on %s does not respond", here)
 	case got.Error != "":
 		return got, errors.New(got.Error)
 	}

@@ -64,7 +64,7 @@ func createFolder(root string, spec *Spec, program string) (f folder, lock *os.F
 	defer os.RemoveAll(string(draft)) //nolint:errcheck // it is gone unless a step has failed
 
 	if lock, err = draft.fill(spec, program); err != nil {
-		return "", nil, fmt.Errorf("cannot make a job in %s: %w; %s names another folder", root, causeOf(err), EnvFolder)
+		return "", nil, fmt.Errorf("cannot make a job in %s: %w; %s names another directory", root, causeOf(err), EnvFolder)
 	}
 
 	for n := 1; ; n++ {
@@ -266,7 +266,7 @@ func (f folder) whyLost(r *record) string {
 	machine, _ := os.Hostname()
 	switch {
 	case r.ID == "":
-		return "its folder on " + machine + " is damaged"
+		return "its directory on " + machine + " is damaged"
 	case r.Boot != bootID():
 		return machine + " was restarted while the job ran"
 	}

@@ -70,7 +70,7 @@ func (f *Follower) followOnce(ctx context.Context, host Host) error {
 func (f *Follower) handle(k sshconn.Kind, data []byte) error {
 	if !f.cutAt.IsZero() {
 		f.cutAt = time.Time{}
-		f.Host.Progress.Notify("%s answers again", f.Status.Machine)
+		f.Host.Progress.Notify("%s responds again", f.Status.Machine)
 	}
 
 	switch k { //nolint:exhaustive // a later release may have more

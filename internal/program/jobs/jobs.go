@@ -111,7 +111,7 @@ var (
 // CheckName returns an error unless a job can have this name, which becomes that of a folder.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		return fmt.Errorf("%.100q is no name of a job: want up to %d letters, digits and underscores, with dots and dashes between them", name, maxName)
+		return fmt.Errorf("%.100q is not a valid job name: want up to %d letters, digits and underscores, with dots and dashes between them", name, maxName)
 	}
 	return nil
 }

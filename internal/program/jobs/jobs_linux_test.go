@@ -264,7 +264,7 @@ func TestFollow_GoesOnWhereItsConnectionBroke(t *testing.T) {
 
 	var notes strings.Builder
 	s.Progress.To = &notes
-	if got := s.follow("app", Done, 0); got != want || !strings.Contains(notes.String(), "answers again") {
+	if got := s.follow("app", Done, 0); got != want || !strings.Contains(notes.String(), "responds again") {
 		t.Errorf("%d of %d bytes have come, with the notes %q", len(got), len(want), &notes)
 	}
 

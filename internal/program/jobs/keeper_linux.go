@@ -172,7 +172,7 @@ func (k *keeper) answer(r request) (a reply) {
 		}
 	})
 	if err := k.log.err(); err != nil {
-		a.State, a.Cause = Waiting, err.Error()+"; the job goes on when there is room"
+		a.State, a.Cause = Waiting, err.Error()+"; the job continues when there is space"
 	}
 
 	switch {

@@ -38,8 +38,8 @@ func warnOfDatabases(ctx context.Context, w io.Writer, name string, pid int) {
 		for _, path := range openDatabases(pid) {
 			if !named[path] {
 				named[path] = true
-				_, _ = fmt.Fprintf(w, "distgear: %s uses %s as an embedded database does. That is no part of the state, "+
-					"so each copy has its own unless all use the same files; if this is meant, add %s to accept: in distgear.yaml\n", name, path, findingOfDatabases)
+				_, _ = fmt.Fprintf(w, "distgear: %s uses %s as an embedded database does. That is not part of the state, "+
+					"so each copy has its own unless all use the same files; if this is intended, add %s to accept: in distgear.yaml\n", name, path, findingOfDatabases)
 			}
 		}
 	}

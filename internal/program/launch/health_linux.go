@@ -65,7 +65,7 @@ func (h *health) check(v vitals) string {
 	case h.cutOff > h.patience:
 		return "has not exited without its hub, and is killed"
 	case h.withoutRoom > h.patience:
-		return "cannot end by itself while it waits for room, and is killed"
+		return "cannot exit while it waits for space, and is killed"
 	case silent && (h.idle >= v.lease || h.silent >= busyLeases*v.lease):
 		return fmt.Sprintf("has not responded for %v, and is killed to free its locks", h.silent.Round(time.Second/10))
 	}

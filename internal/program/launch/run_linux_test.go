@@ -252,7 +252,7 @@ func TestRun_InterruptedWhileHubHasNoRoom(t *testing.T) {
 	t.Parallel()
 	launcher := exec.CommandContext(t.Context(), os.Args[0], "launcher", "no room")
 	output, err := launcher.CombinedOutput()
-	if launcher.ProcessState.ExitCode() != exitBySignal+int(syscall.SIGKILL) || !strings.Contains(string(output), "while it waits for room") {
+	if launcher.ProcessState.ExitCode() != exitBySignal+int(syscall.SIGKILL) || !strings.Contains(string(output), "while it waits for space") {
 		t.Errorf("got %v and %q", err, output)
 	}
 }

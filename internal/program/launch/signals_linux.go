@@ -57,7 +57,7 @@ func (s *supervisor) reportOverdue() {
 
 	s.overdue = true
 	for _, p := range s.running {
-		_, _ = fmt.Fprintf(s.Stderr, "distgear: %v stays beyond its grace of %v, until its goroutines can go on elsewhere or have ended; "+
+		_, _ = fmt.Fprintf(s.Stderr, "distgear: %v stays beyond its grace of %v, until its goroutines can resume elsewhere or have ended; "+
 			"a second signal kills it, which may end the program\n", p, s.Grace)
 	}
 }
@@ -79,7 +79,7 @@ func (s *supervisor) endIfInterruptedWithoutRoom() {
 	if s.interrupted = s.interrupted && s.home.link.WaitsForRoom(); !s.interrupted {
 		s.checksWithoutRoom = 0
 	} else if s.checksWithoutRoom++; s.checksWithoutRoom == checksPerLease {
-		_, _ = fmt.Fprintln(s.Stderr, "distgear: the program cannot end by itself while it waits for room, and is killed")
+		_, _ = fmt.Fprintln(s.Stderr, "distgear: the program cannot exit while it waits for space, and is killed")
 		s.killAll()
 	}
 }

@@ -154,7 +154,7 @@ func (s *copySupervisor) runWatchdog(ctx context.Context, c *copyProcess) {
 		// A wrong address must not end one copy after the other.
 		if err != nil && !hangs && !hasWarned && ctx.Err() == nil && c.front.WhyNotActive() == "" {
 			hasWarned = true
-			_, _ = fmt.Fprintf(s.Stderr, "distgear: DISTGEAR_WATCHDOG cannot tell whether %s hangs: %v\n", c.name, err)
+			_, _ = fmt.Fprintf(s.Stderr, "distgear: DISTGEAR_WATCHDOG cannot determine whether %s hangs: %v\n", c.name, err)
 		}
 		if failures == watchdogFailures {
 			_, _ = fmt.Fprintf(s.Stderr, "distgear: %s has failed %d probes of DISTGEAR_WATCHDOG, and is killed so that a standby takes over: %v\n", c.name, failures, err)
@@ -179,7 +179,7 @@ func probeServer(ctx context.Context, client *http.Client, address string) (hang
 	}
 
 	if response.Body.Close(); response.StatusCode >= http.StatusBadRequest {
-		return response.StatusCode >= http.StatusInternalServerError, errors.New("the answer is " + response.Status)
+		return response.StatusCode >= http.StatusInternalServerError, errors.New("the response is " + response.Status)
 	}
 	return false, nil
 }

@@ -70,7 +70,7 @@ func (s Survival) Without(reason string) (line string, err error) {
 func (o *Options) whyNoSurvival(home Link) string {
 	build, err := buildinfo.ReadFile(o.Binary)
 	if err != nil {
-		return "the program does not tell its release of Go: " + err.Error()
+		return "the program does not record its Go version: " + err.Error()
 	}
 
 	arch := runtime.GOARCH

@@ -254,7 +254,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 		TLS: cfg.TLS, Claim: name, ClaimSecret: secret, WrapSocket: rawsocket.Wrap,
 		OnRetry: func(cause error) {
 			once.Do(func() {
-				cfg.Notify(fmt.Sprintf("no hub answers at %s, trying for %v: %v", p.hubName, cfg.ConnectTimeout, cause))
+				cfg.Notify(fmt.Sprintf("no hub responds at %s, trying for %v: %v", p.hubName, cfg.ConnectTimeout, cause))
 			})
 		},
 		OnUp: func() {
@@ -325,7 +325,7 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 		Prefix: place.Prefix, Session: p.session, TTL: ttl,
 	}
 	if err != nil && client.DiskFull() {
-		return fmt.Errorf("the disk of the hub at %s is full, or cannot be written; make room on it: %w", p.hubName, context.Cause(ctx))
+		return fmt.Errorf("the disk of the hub at %s is full, or cannot be written; free some space on it: %w", p.hubName, context.Cause(ctx))
 	}
 	return err
 }
@@ -364,7 +364,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 			return place, err
 		case <-time.After(queryEvery):
 		case <-ctx.Done():
-			return place, fmt.Errorf("no hub of the cluster %q answers at %s (is it too old to run programs, or does its disk stall?): %w",
+			return place, fmt.Errorf("no hub of the cluster %q responds at %s (is it too old to run programs, or does its disk stall?): %w",
 				cfg.Cluster, address.Redact(cfg.Hub), context.Cause(ctx))
 		}
 	}

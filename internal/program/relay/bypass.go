@@ -66,7 +66,7 @@ func (p *Process) leaveWithHub(cfg *Config) {
 			return
 		}
 		if place, err := askHub(ctx, p.hub, cfg, 0); err == nil && place.Prefix != p.place.Prefix {
-			p.disconnect(fmt.Errorf("%w at %s: the hub was started anew", ErrFenced, p.hubName))
+			p.disconnect(fmt.Errorf("%w at %s: the hub was restarted", ErrFenced, p.hubName))
 		}
 	}
 }

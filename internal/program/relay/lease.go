@@ -101,15 +101,15 @@ func (p *Process) checkHubAfterReconnects(cfg *Config) {
 			p.client.Load().Reconnected() // while the hub loaded its log, it renewed leases without knowing them
 		case place.Prefix == p.place.Prefix:
 		case p.LeaseLeft() <= 0: // the new hub listens on other subjects, so it would never refuse a renewal
-			p.disconnect(fmt.Errorf("%w at %s: the hub was started anew, and had kept the state only in memory", ErrFenced, p.hubName))
+			p.disconnect(fmt.Errorf("%w at %s: the hub was restarted, and had kept the state only in memory", ErrFenced, p.hubName))
 		default:
-			p.reportBrokenLease("the hub was started anew, and had kept the state only in memory")
+			p.reportBrokenLease("the hub was restarted, and had kept the state only in memory")
 		}
 	}
 }
 
 // reportBrokenLease ends a copy that the hub has forgotten while the copy still relied on its lease.
 func (p *Process) reportBrokenLease(cause string) {
-	p.disconnect(fmt.Errorf("%w at %s, which has forgotten this copy within its lease: %s; the copy's last answers may have been stale",
+	p.disconnect(fmt.Errorf("%w at %s, which has forgotten this copy within its lease: %s; the copy's last responses may have been stale",
 		ErrFenced, p.hubName, cause))
 }

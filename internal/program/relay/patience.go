@@ -35,7 +35,7 @@ func (p *Process) WhyNotReady() string {
 		return err.Error()
 	}
 	if reason := p.lackOfRoom(); reason != "" {
-		return "it waits for room at its hub: " + reason
+		return "it waits for space at its hub: " + reason
 	}
 	if !p.hub.Up() || p.LeaseLeft() <= 0 || p.client.Load().Unconfirmed() > slowAfter {
 		return "it waits for its hub"
@@ -68,9 +68,9 @@ func (p *Process) watchLease(cfg *Config) {
 		case p.Err() != nil || p.patienceEnded.Load():
 			return
 		case waits && !waited:
-			cfg.Notify(fmt.Sprintf("the hub at %s does not answer, so %s stands still and waits for it, for up to %v", p.hubName, subject, p.patience))
+			cfg.Notify(fmt.Sprintf("the hub at %s does not respond, so %s pauses and waits for it, for up to %v", p.hubName, subject, p.patience))
 		case !waits && waited:
-			cfg.Notify("the hub answers again, and " + subject + " goes on")
+			cfg.Notify("the hub responds again, and " + subject + " continues")
 		}
 		waited = waits
 	}
@@ -80,9 +80,9 @@ func (p *Process) watchLease(cfg *Config) {
 func (p *Process) causeOfLoss() string {
 	switch {
 	case p.IsPatient() && p.client.Load().Loss().ByHub:
-		return "the link was cut or this process stood still for longer than its lease, or the hub was restored from a backup or started without its directory"
+		return "the link was cut or this process was paused for longer than its lease, or the hub was restored from a backup or started without its directory"
 	case p.IsPatient() && !p.patienceEnded.Load():
 		return fmt.Sprintf("the hub has ended or the link was cut, and %v of patience have passed", p.patience)
 	}
-	return "the hub has ended, the link was cut, or this process stood still for too long"
+	return "the hub has ended, the link was cut, or this process was paused for too long"
 }

@@ -75,9 +75,9 @@ func (p *Process) watchRoom(cfg *Config) {
 		reason := p.lackOfRoom()
 		switch {
 		case reason != "" && !waited:
-			cfg.Notify(fmt.Sprintf("the program waits until there is room at the hub %s: %s", p.hubName, reason))
+			cfg.Notify(fmt.Sprintf("the program waits until there is space at the hub %s: %s", p.hubName, reason))
 		case reason == "" && waited:
-			cfg.Notify("there is room again, and the program goes on")
+			cfg.Notify("there is space again, and the program continues")
 		}
 		waited = reason != ""
 	}

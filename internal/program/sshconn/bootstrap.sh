@@ -32,21 +32,21 @@
 		trap 'exit 1' HUP INT PIPE TERM
 
 		why=$( (umask 077 && mkdir -p "$dir" && : >"$partial" && chmod 700 "$partial") 2>&1) ||
-			fail "cannot write to the folder $dir: ${why##*: }"
-		[ -x "$partial" ] || fail "programs in the folder $dir cannot be executed: its file system is mounted noexec"
+			fail "cannot write to the directory $dir: ${why##*: }"
+		[ -x "$partial" ] || fail "programs in the directory $dir cannot be executed: its file system is mounted noexec"
 		command -v gzip >/dev/null || fail "it has no gzip"
 
 		answer lacks
 		read -r packed || exit 1
 		answer reads
-		why=$( (head -c "$packed" | gzip -d >"$partial") 2>&1) || fail "cannot write to the folder $dir: ${why##*: }"
+		why=$( (head -c "$packed" | gzip -d >"$partial") 2>&1) || fail "cannot write to the directory $dir: ${why##*: }"
 
 		# The agent is linked as the user's distgear is, which may need a newer C library.
 		why=$("$partial" version 2>&1 </dev/null) ||
 			fail "distgear does not start there; if it lacks a library, set CGO_ENABLED=0 and install distgear again: ${why##*"$partial": }"
 
 		# Another host with the same folder may run the agent by now, and NFS does not keep a replaced file for it.
-		ln "$partial" "$agent" 2>/dev/null || has_agent || mv -f "$partial" "$agent" || fail "cannot write to the folder $dir"
+		ln "$partial" "$agent" 2>/dev/null || has_agent || mv -f "$partial" "$agent" || fail "cannot write to the directory $dir"
 		rm -f "$partial"
 		trap - EXIT HUP INT PIPE TERM
 	fi

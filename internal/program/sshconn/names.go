@@ -90,11 +90,11 @@ func parseLine(line string) (hosts []string, err error) {
 		case slotsPattern.MatchString(entry): // a member uses all processors of its host
 			continue
 		case setting != nil: // its value may be a password
-			return nil, fmt.Errorf("%.100s= is a setting, and no host: write [USER@]HOST[:PORT], and put the rest into your ssh configuration", setting[1]+setting[2])
+			return nil, fmt.Errorf("%.100s= is a setting, not a host: write [USER@]HOST[:PORT], and put the rest into your ssh configuration", setting[1]+setting[2])
 		case isHeading(entry):
-			return nil, fmt.Errorf("%.100q is the heading of a group, and no host: give only the hosts that are to take part", entry)
+			return nil, fmt.Errorf("%.100q is the heading of a group, not a host: give only the hosts that are to take part", entry)
 		case numberPattern.MatchString(entry) && len(hosts) > 0 && !slices.ContainsFunc(hosts, numberPattern.MatchString):
-			return nil, fmt.Errorf("%.100s is a number, and no host: write a port as HOST:PORT, a range as node[1-3], and no number of processors", entry)
+			return nil, fmt.Errorf("%.100s is a number, not a host: write a port as HOST:PORT, a range as node[1-3], and no number of processors", entry)
 		}
 
 		names, err := expandRanges(entry)
@@ -103,7 +103,7 @@ func parseLine(line string) (hosts []string, err error) {
 		}
 		for _, name := range names {
 			if !isName(name) {
-				return nil, fmt.Errorf("%.300q is no name of a host: want [USER@]HOST[:PORT], or a range such as node[1-3]", entry)
+				return nil, fmt.Errorf("%.300q is not a host name: want [USER@]HOST[:PORT], or a range such as node[1-3]", entry)
 			}
 		}
 		if hosts = append(hosts, names...); len(hosts) > MaxHosts {

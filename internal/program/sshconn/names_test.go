@@ -14,8 +14,8 @@ func TestParseHosts(t *testing.T) {
 		"::1 [::1] anna@[::1]:22":           "-- ::1|-- ::1|-p 22 -- anna@::1",
 		"":                                  "error: it names 0 hosts",
 		strings.Repeat("a,", 1025):          "error: it names more than 1024 hosts",
-		"-oProxyCommand=x":                  `error: "-oProxyCommand=x" is no name`,
-		"a;b":                               `error: "a;b" is no name`,
+		"-oProxyCommand=x":                  `error: "-oProxyCommand=x" is not a host name`,
+		"a;b":                               `error: "a;b" is not a host name`,
 
 		// Files.
 		"# the lab\ra # old\rb\r":      "-- a|-- b",
@@ -38,9 +38,9 @@ func TestParseHosts(t *testing.T) {
 		"n[08-10, 7],m":            "-- n08|-- n09|-- n10|-- n7|-- m",
 		"anna@n[9:10].lab:22":      "-p 22 -- anna@n9.lab|-p 22 -- anna@n10.lab",
 		"r[a-b]n[1-2] 10.0.0.[4]":  "-- ran1|-- ran2|-- rbn1|-- rbn2|-- 10.0.0.4",
-		"n[3-1]":                   `error: "n[3-1]": "3-1" is no rising range`,
-		"n[]":                      `error: "n[]": "" is no rising range`,
-		"n[1-3":                    `error: "n[1-3" is no name`,
+		"n[3-1]":                   `error: "n[3-1]": "3-1" is not an ascending range`,
+		"n[]":                      `error: "n[]": "" is not an ascending range`,
+		"n[1-3":                    `error: "n[1-3" is not a host name`,
 		"n[1-999999999]":           `error: "n[1-999999999]": it names more than 1024 hosts`,
 		"a[1-999]b[1-999]c[1-999]": "error: it names more than 1024 hosts",
 	} {

@@ -62,7 +62,7 @@ func listRange(text string) (values []string, err error) {
 	}
 
 	if len(values) == 0 {
-		return nil, fmt.Errorf("%.100q is no rising range: want one such as 1-3, 01-16 or a-c", text)
+		return nil, fmt.Errorf("%.100q is not an ascending range: want one such as 1-3, 01-16 or a-c", text)
 	}
 	return values, nil
 }

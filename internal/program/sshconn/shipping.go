@@ -94,8 +94,8 @@ func ReceiveProgram(w *Wire, cache ship.Cache) (path string, err error) {
 }
 
 func adviseOnFolder(err error) error {
-	if err != nil && strings.Contains(err.Error(), "the folder ") {
-		return fmt.Errorf("%w; choose another folder with -host-dir", err)
+	if err != nil && strings.Contains(err.Error(), "the directory ") {
+		return fmt.Errorf("%w; choose another directory with -host-dir", err)
 	}
 	return err
 }

@@ -208,7 +208,7 @@ func (c *Conn) explain(err error) error {
 		return c.Cause()
 	}
 	c.HangUp(0)
-	return &LinkError{Text: "it does not answer; for a slow host, raise ConnectTimeout in your ssh configuration"}
+	return &LinkError{Text: "it does not respond; for a slow host, raise ConnectTimeout in your ssh configuration"}
 }
 
 // awaitFirstAnswer is readAnswer for the time in which ssh connects.
@@ -228,7 +228,7 @@ func (c *Conn) awaitFirstAnswer(ctx context.Context) (rest string, err error) {
 		if configured := configuredTimeout(ctx, c.host); configured > 0 {
 			timeout, patience = configured, configured+connectTimeout
 		}
-		c.config.Progress.Notify("host %s has not answered yet; waiting for up to %v", c.host, timeout)
+		c.config.Progress.Notify("host %s has not responded yet; waiting for up to %v", c.host, timeout)
 	}
 	_, rest, err = c.readAnswer(patience)
 	return rest, err

@@ -12,8 +12,8 @@ func TestNextPause_TriesInAnHour(t *testing.T) {
 	for absence, want := range map[error]int{
 		sshconn.ErrSilent: 1800,
 		&sshconn.LinkError{Text: "Permission denied", IsDenied: true}: 14,
-		errors.New("cannot write to the folder"):                      14,
-		errMemberLost:                                                 14,
+		errors.New("cannot write to the directory"):                   14,
+		errMemberLost: 14,
 	} {
 		tries := 0
 		for waited, pause := time.Duration(0), time.Duration(0); waited < time.Hour; tries++ {

@@ -141,7 +141,7 @@ func (all *Hosts) Send(program *ship.File, name string) (ready int, err error) {
 	switch names := strings.Join(missing, ", "); {
 	case len(missing) == 0:
 	case all.config.AllowMissing:
-		all.config.Progress.Notify("the run goes on without %s", names)
+		all.config.Progress.Notify("the run continues without %s", names)
 	default:
 		return 0, fmt.Errorf("%w: %s", ErrMissing, names)
 	}

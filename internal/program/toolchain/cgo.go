@@ -29,6 +29,6 @@ func (t *Toolchain) WarnOfCgo(ctx context.Context, w io.Writer, flags, targets [
 
 	if packages := strings.Fields(string(output)); len(packages) > 0 {
 		_, _ = fmt.Fprintf(w, "distgear: cgo is off for %s on this machine, which leaves out the C of %s: "+
-			"set CGO_ENABLED=1, and for a build name a cross-compiler in CC; or set CGO_ENABLED=0 if that is meant\n", t.Platform(), strings.Join(packages, ", "))
+			"set CGO_ENABLED=1, and for a build name a cross-compiler in CC; or set CGO_ENABLED=0 if that is intended\n", t.Platform(), strings.Join(packages, ", "))
 	}
 }

@@ -77,7 +77,7 @@ func FindFor(ctx context.Context, dir, arch string) (*Toolchain, error) {
 	t.Version, _, _ = strings.Cut(env["GOVERSION"], " ")
 	t.stamps = readStamps(t.Root)
 	if err := t.makeCache(); err != nil {
-		return nil, fmt.Errorf("no folder for DistGear's copy of Go (%s names another): %w", EnvCache, err)
+		return nil, fmt.Errorf("no directory for DistGear's copy of Go (%s names another): %w", EnvCache, err)
 	}
 	return t, nil
 }

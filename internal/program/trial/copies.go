@@ -133,7 +133,7 @@ func (t *trial) judgeEnd(l *life, exit int, err error) {
 		if t.Signals != nil {
 			t.await(t.ctx, 200*time.Millisecond, func() bool { return false })
 		}
-		t.fail(fmt.Errorf("copy %d has ended by itself, with exit code %d", l.number, exit))
+		t.fail(fmt.Errorf("copy %d has exited unexpectedly, with exit code %d", l.number, exit))
 	case exit == exitBySignal+int(signal):
 	case signal == syscall.SIGKILL || exit > 1: // many servers end in log.Fatal(http.ErrServerClosed)
 		t.fail(fmt.Errorf("copy %d has crashed while it was stopped, with exit code %d", l.number, exit))

@@ -29,7 +29,7 @@ func ParseKinds(list string) ([]Kind, error) {
 	for word := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
 		kind := Kind(strings.ToLower(word))
 		if !slices.Contains([]Kind{Stop, Kill, Restart, Cut}, kind) {
-			return nil, fmt.Errorf("%.40q is no fault: %s", word, want)
+			return nil, fmt.Errorf("%.40q is not a kind of fault: %s", word, want)
 		}
 		kinds = append(kinds, kind)
 	}

@@ -12,7 +12,7 @@ func TestParseKinds(t *testing.T) {
 			t.Errorf("%q gives %v, %v", list, got, err)
 		}
 	}
-	for list, want := range map[string]string{"": "is empty", " ,": "is empty", "stop,pause": `"pause" is no fault`} {
+	for list, want := range map[string]string{"": "is empty", " ,": "is empty", "stop,pause": `"pause" is not a kind of fault`} {
 		if _, err := ParseKinds(list); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q gives %v, want %q", list, err, want)
 		}

@@ -68,7 +68,7 @@ func (t *trial) observeCommand(s *Survey) {
 	}
 
 	// Tests need not pass twice, as when they register a fixed name.
-	t.printf("running the command again, to tell state from caches")
+	t.printf("running the command again, to distinguish state from caches")
 	t.beginLooks(true)
 	t.runTests()
 	s.Repeat = t.lookAtRest()

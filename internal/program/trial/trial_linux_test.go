@@ -367,7 +367,7 @@ func TestTrial_ACutBreaksARequestAndSaysSo(t *testing.T) {
 	if _, err := b.call("POST", "/hang", nil); err == nil || os.IsTimeout(err) {
 		t.Errorf("the request ends with %v, want a break", err)
 	}
-	b.finish(1).expect(1, "fault 1: cut copy", "so the server may be right")
+	b.finish(1).expect(1, "fault 1: cut copy", "so the server may be correct")
 }
 
 func TestTrial_ProvesNothing(t *testing.T) {
@@ -399,9 +399,9 @@ func TestTrial_ProvesNothing(t *testing.T) {
 
 func TestTrial_DoesNotBlameTheServerWithoutCause(t *testing.T) {
 	for want, happened := range map[string]tally{
-		"no client has come":         {served: []load{{}}},
-		"rule out a timeout":         {served: []load{{requests: 1}}, longestWait: 2 * notableWait},
-		"so the server may be right": {served: []load{{requests: 1}}, broken: 1},
+		"no client has come":           {served: []load{{}}},
+		"rule out a timeout":           {served: []load{{requests: 1}}, longestWait: 2 * notableWait},
+		"so the server may be correct": {served: []load{{requests: 1}}, broken: 1},
 	} {
 		var output strings.Builder
 		failed := &trial{Config: Config{Options: launch.Options{Stderr: &output}}, tally: happened}
@@ -416,14 +416,14 @@ func TestTrial_FailsForACopy(t *testing.T) {
 	t.Run("that ends by itself", func(t *testing.T) {
 		b := newBench(t, "http").start()
 		_, _ = b.call("POST", "/exit", nil)
-		b.finish(0).expect(ExitFailed, "copy 1 has ended by itself", "to repeat this")
+		b.finish(0).expect(ExitFailed, "copy 1 has exited unexpectedly", "to repeat this")
 	})
 	t.Run("that does not come back", func(t *testing.T) {
 		b := newBench(t, "once:DIR/started", Stop).start()
 		for range 3 {
 			_, _ = b.call("POST", "/name", nil)
 		}
-		b.finish(0).expect(ExitFailed, "has ended by itself, with exit code 9")
+		b.finish(0).expect(ExitFailed, "has exited unexpectedly, with exit code 9")
 	})
 	t.Run("that crashes in its shutdown", func(t *testing.T) {
 		newBench(t, "panics").start().finish(0).expect(ExitFailed, "has crashed while it was stopped")

@@ -79,11 +79,11 @@ func (t *trial) judge(exit int, cause error) int {
 	case exit != 0 && t.countUsed() == 0:
 		t.printf("FAIL: the command has exited with code %d, and no client has come to the front", exit)
 	case exit != 0 && t.broken > 0:
-		t.printf("FAIL: the command has exited with code %d. The fault cut has broken %s, so the server may be right, "+
-			"unless the tests try again: leave cut out to tell", exit, counted(t.broken, "connection"))
+		t.printf("FAIL: the command has exited with code %d. The fault cut has broken %s, so the server may be correct, "+
+			"unless the tests try again: run without cut to find out", exit, counted(t.broken, "connection"))
 	case exit != 0:
 		t.printf("FAIL: the command has exited with code %d. No fault has broken a connection, "+
-			"so if the tests pass against one plain process, the server is wrong as copies", exit)
+			"so if the tests pass against one plain process, the server does not work correctly as copies", exit)
 		if t.longestWait > notableWait {
 			t.printf("but a request has waited %v for a copy, so rule out a timeout of the tests, or an expiry in the server, first", t.longestWait.Round(time.Second/10))
 		}
@@ -134,7 +134,7 @@ func (t *trial) countUsed() int {
 
 // whyUnproven returns why passed tests would say nothing about copies, or "".
 func (t *trial) whyUnproven() string {
-	const remedy = "let them connect anew, or use the fault cut if they do so after a break"
+	const remedy = "let them reconnect, or use the fault cut if they do so after a break"
 	missing := slices.IndexFunc(t.Faults, func(kind Kind) bool { return !slices.Contains(t.faults[:t.tested], kind) })
 
 	switch used := t.countUsed(); {

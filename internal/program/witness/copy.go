@@ -61,7 +61,7 @@ func (c *Copy) ask(request byte) (Look, error) {
 	answer, err := c.exchange(request)
 	if err != nil {
 		c.Close() // a late answer must not pass for that of the next request
-		return Look{}, fmt.Errorf("the copy has not answered: %w", err)
+		return Look{}, fmt.Errorf("the copy has not responded: %w", err)
 	}
 	r := protocol.Reader{Rest: answer}
 	seen := r.Sighting()
@@ -89,7 +89,7 @@ func (c *Copy) exchange(request byte) ([]byte, error) {
 		return nil, err
 	}
 	if size > largestSighting {
-		return nil, fmt.Errorf("its answer has %d bytes", size)
+		return nil, fmt.Errorf("its response has %d bytes", size)
 	}
 	answer := make([]byte, size)
 	_, err := io.ReadFull(c.conn, answer)

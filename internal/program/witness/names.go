@@ -78,7 +78,7 @@ func (c Change) String() string {
 		text = "a variable of " + text
 	}
 	if first := c.Path[0]; len(c.Path) > 1 && first.Name != "" {
-		text += ", behind " + first.String()
+		text += ", reachable from " + first.String()
 	}
 	return text
 }
@@ -90,7 +90,7 @@ func (c Change) Remedy() string {
 	case c.IsInRoot:
 		return "add " + first.String() + " to shared"
 	case first.Kind == Variable, first.Kind == Captured:
-		return "add " + first.String() + " to roots, and its lock if that lies elsewhere"
+		return "add " + first.String() + " to roots, and its lock if that is elsewhere"
 	case first.Kind == Field && first.Owner != "":
 		first.Name = ""
 		return "add the variable that keeps the " + first.String() + " to roots; " + ask

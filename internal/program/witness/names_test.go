@@ -15,7 +15,7 @@ func TestChangeOf_NamesAsSettingsDo(t *testing.T) {
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceVariable, Scope: "example.com/store/v2", Name: "items"},
 			Step{Variable, "example.com/store/v2", "", "items"},
-			"add store/v2.items to roots, and its lock if that lies elsewhere",
+			"add store/v2.items to roots, and its lock if that is elsewhere",
 		},
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceOwnField, Scope: "main.server", Name: "cache"},
@@ -25,7 +25,7 @@ func TestChangeOf_NamesAsSettingsDo(t *testing.T) {
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceCaptured, Scope: "main.main.func_0123abcd_1of2", Name: "count"},
 			Step{Captured, "main", "main", "count"},
-			"add main.main.count to roots, and its lock if that lies elsewhere",
+			"add main.main.count to roots, and its lock if that is elsewhere",
 		},
 		{
 			protocol.PlaceStep{Kind: protocol.PlaceLocal, Scope: "example.com/feed%2ev1.(*Feed[go.shape.[]a/b.c]).run.func1.2", Name: "events"},

@@ -71,7 +71,7 @@ func dial(ctx context.Context, hub Hub, claim, right string, notify func(format 
 	c.conn, err = broker.Dial(ctx, broker.ConnConfig{
 		URLs: hub.URLs, Token: token, Credentials: hub.Credentials, TLS: hub.TLS, Claim: claim, Right: right, Name: claim,
 		Logger:  slog.New(slog.DiscardHandler),
-		OnRetry: func(cause error) { once.Do(func() { notify("no hub answers at %s yet: %v", c.hubName, cause) }) },
+		OnRetry: func(cause error) { once.Do(func() { notify("no hub responds at %s yet: %v", c.hubName, cause) }) },
 	})
 	if err != nil {
 		return nil, err
@@ -115,5 +115,5 @@ func (c *client) sayBye(ctx context.Context, r pool.Request) {
 
 // unanswered says that the server is there, but no hub's pool.
 func (c *client) unanswered(cluster string) string {
-	return fmt.Sprintf("no hub of the cluster %q answers at %s: is it down, or too old to have workers?", cmp.Or(cluster, "default"), c.hubName)
+	return fmt.Sprintf("no hub of the cluster %q responds at %s: is it down, or too old to have workers?", cmp.Or(cluster, "default"), c.hubName)
 }

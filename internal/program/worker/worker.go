@@ -53,7 +53,7 @@ func Run(ctx context.Context, config Config) error {
 		return err
 	}
 	if err := config.Cache.Check(); err != nil {
-		return fmt.Errorf("%w; choose another folder with --dir", err)
+		return fmt.Errorf("%w; choose another directory with --dir", err)
 	}
 	agent, err := ship.ReadAgent()
 	if err != nil {
@@ -74,7 +74,7 @@ func Run(ctx context.Context, config Config) error {
 		config.Logger.Warn(broker.ExposedTokenWarning)
 	}
 	if config.Hub.Token == "" && config.Hub.Credentials == "" && !w.conn.Confined() {
-		config.Logger.Warn("the hub has admitted this worker without a token: whoever reaches the hub can run programs here as " + describeUser())
+		config.Logger.Warn("the hub has admitted this worker without a token: anyone who can reach the hub can run programs here as " + describeUser())
 	}
 	defer func() { w.sayBye(ctx, pool.Request{Worker: &w.state}) }()
 	return w.serve(ctx)

@@ -49,7 +49,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	}
 	switch {
 	case v.State != taskqueue.Parked && v.State != taskqueue.Ended:
-		return fmt.Errorf("%w: run %s goes on: cancel or terminate it, or wait for its end, before it is forked", fault.ErrInvalid, f.Of)
+		return fmt.Errorf("%w: run %s has not ended: cancel or terminate it, or wait for its end, before it is forked", fault.ErrInvalid, f.Of)
 	case len(v.Journal) == 0:
 		return fmt.Errorf("%w: the journal of run %s is not kept: it never began, or was large and has ended below feature level 7", fault.ErrInvalid, f.Of)
 	}

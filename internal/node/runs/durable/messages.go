@@ -46,7 +46,7 @@ func (c *Client) sendMessage(ctx context.Context, id string, m *runlog.Message) 
 		err = fmt.Errorf("%w: run %s has had a signal with the ID %q and another name", fault.ErrConflict, id, m.ID)
 	}
 	if full, ok := errors.AsType[*fullHubError](err); ok {
-		full.text = fmt.Sprintf("distgear: the signal to run %s was not stored: the hub has no room to keep its ID", id)
+		full.text = fmt.Sprintf("distgear: the signal to run %s was not stored: the hub has no space to keep its ID", id)
 	}
 	return answer, err
 }
@@ -64,7 +64,7 @@ func (c *Client) Ask(ctx context.Context, id string, m runlog.Message) (node str
 			c.stopAsking(id, a)
 		}
 		if err != nil && m.Signal != 0 { // it must not read as if the signal had not been sent
-			err = fmt.Errorf("%w: run %s has the signal %s, and its reply cannot be had: %w", fault.ErrUnknown, id, name, err)
+			err = fmt.Errorf("%w: run %s has the signal %s, and its reply cannot be retrieved: %w", fault.ErrUnknown, id, name, err)
 		}
 		if err != nil {
 			return "", reply, err
@@ -79,7 +79,7 @@ func (c *Client) Ask(ctx context.Context, id string, m runlog.Message) (node str
 				return "", reply, fmt.Errorf("%w: run %s has ended, has continued, or has taken the signal %s with Run.Signal", ErrNoReply, id, name)
 			}
 			if reply, err = c.node.Keys.OpenReport(reply, seal.Reply(id)); err != nil {
-				err = fmt.Errorf("run %s has replied to %s, but the reply cannot be had: %w", id, name, err)
+				err = fmt.Errorf("run %s has replied to %s, but the reply cannot be retrieved: %w", id, name, err)
 			}
 			return node, reply, err
 		case <-a.sessionLost:

@@ -175,7 +175,7 @@ func (c *Client) do(ctx context.Context, id string, op proto.Op, retry bool) (le
 	a, err := c.exec.Object().Do(ctx, op, retry)
 	switch {
 	case ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
-		return ledger.Answer{}, fmt.Errorf("%w: the ledger has not answered about run %s: %w", fault.ErrUnknown, id, err)
+		return ledger.Answer{}, fmt.Errorf("%w: the ledger has not responded about run %s: %w", fault.ErrUnknown, id, err)
 	case err != nil:
 		return ledger.Answer{}, userError(id, err)
 	case a.Code == machine.OK:

@@ -192,7 +192,7 @@ func (c *Client) startWatch(ctx context.Context, w *runWatch) error {
 	if !sent {
 		return fmt.Errorf("%w: no session with the hub's ledger yet: run %s was not raised: %w", fault.ErrNoNode, w.id, context.Cause(ctx))
 	}
-	return fmt.Errorf("%w: the ledger has not answered whether it has run %s (doctor tells why): %w", fault.ErrUnknown, w.id, context.Cause(ctx))
+	return fmt.Errorf("%w: the ledger has not reported whether it has run %s (doctor explains why): %w", fault.ErrUnknown, w.id, context.Cause(ctx))
 }
 
 // send submits or watches the run in the current session.
@@ -418,7 +418,7 @@ func reportOf(e *taskqueue.EndNotice) (node string, rep wire.Report) {
 	err := fmt.Errorf("run %s has ended without its handler", e.ID)
 	switch e.Cause {
 	case taskqueue.CauseCancelled:
-		rep = fault.NeverRan(fmt.Errorf("%w: nobody had begun run %s", fault.ErrCancelled, e.ID), fault.Cancelled)
+		rep = fault.NeverRan(fmt.Errorf("%w: no node had begun run %s", fault.ErrCancelled, e.ID), fault.Cancelled)
 		return "", rep
 	case taskqueue.CauseRequested:
 		err = fmt.Errorf("%w: run %s was terminated: %s", fault.ErrCancelled, e.ID, e.Reason)

@@ -56,7 +56,7 @@ func (r *ownedRun) openLease() (err error) {
 	if err != nil {
 		// A failed resealing is no reason to park the run, so the run goes back to the ledger. The pause keeps
 		// the ledger and this node from passing it to and fro in a tight loop.
-		c.node.Logger.Debug("a durable run was not sealed anew", "run", l.ID, "err", err)
+		c.node.Logger.Debug("a durable run was not re-encrypted", "run", l.ID, "err", err)
 		select {
 		case <-time.After(offerPause):
 		case <-ctx.Done():
@@ -157,12 +157,12 @@ const resealers = 32
 func (c *Client) ResealAll(ctx context.Context) (record.Resealed, error) {
 	k := c.node.Keys.First()
 	if k == nil {
-		return record.Resealed{}, c.node.PlainError("runs are sealed anew with the first key")
+		return record.Resealed{}, c.node.PlainError("runs are re-encrypted with the first key")
 	}
 	if err := c.node.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys"); err != nil {
 		return record.Resealed{}, err
 	}
-	if err := c.CheckWritable(ctx, "to be sealed anew"); err != nil {
+	if err := c.CheckWritable(ctx, "to be re-encrypted"); err != nil {
 		return record.Resealed{}, err
 	}
 

@@ -27,7 +27,7 @@ func (c *Client) CheckRetry(ctx context.Context, kind string) error {
 // ErrChanged if the run has had an owner since.
 func (c *Client) Retry(ctx context.Context, id string, v *runlog.View, units [][]byte, why string) error {
 	if c.hasOlderPeers(v.Kind) {
-		return fmt.Errorf("%w: a node of an earlier release handles %s, and cannot go on with a retry: upgrade it", fault.ErrInvalid, v.Kind)
+		return fmt.Errorf("%w: a node of an earlier release handles %s, and cannot resume a retried run: upgrade it", fault.ErrInvalid, v.Kind)
 	}
 
 	// Older nodes know no bundles, so one that joins later leaves the run alone. It would use the wrong keys.

@@ -148,7 +148,7 @@ func (c *Client) FindSchedule(ctx context.Context, name string) (st proto.Schedu
 	case i < 0:
 		return st, s, fmt.Errorf("%w: %w: %q", fault.ErrInvalid, ErrNoSchedule, name)
 	case len(all[i].Whole) == 0:
-		return st, s, fmt.Errorf("%w: the hub is of a version that does not tell what schedule %q raises", fault.ErrRefused, name)
+		return st, s, fmt.Errorf("%w: the hub is of a version that does not report what schedule %q raises", fault.ErrRefused, name)
 	}
 
 	s, err = taskqueue.ParseSchedule(name, all[i].Whole)

@@ -195,7 +195,7 @@ func (c *Client) CheckPlainSignal(ctx context.Context, id string) error {
 }
 
 func (c *Client) sealedRunError(id string) error {
-	return c.node.PlainError("run " + id + " is sealed")
+	return c.node.PlainError("run " + id + " is encrypted")
 }
 
 // sendSignalValue calls send with the value of a signal as the ledger gets it.
@@ -311,7 +311,7 @@ func (c *Client) openResult(id string, rep wire.Report) wire.Report {
 }
 
 func unreadResult(id string, err error) wire.Report {
-	return fault.Report(fmt.Errorf("run %s is ok, but its result cannot be had: %w", id, err))
+	return fault.Report(fmt.Errorf("run %s is ok, but its result cannot be retrieved: %w", id, err))
 }
 
 // seal seals the values of an entry, without changing what the handler has passed.

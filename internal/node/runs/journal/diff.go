@@ -86,7 +86,7 @@ func (p *PlanHistory) Diff(current *CurrentPlan, show func(input []byte) string)
 		}
 	}
 	if len(lines) == 0 {
-		add("the steps are the same, and it cannot be told which of them is which: give them names")
+		add("the steps are the same, and they cannot be distinguished from each other: give them names")
 	}
 	return lines
 }

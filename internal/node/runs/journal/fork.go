@@ -34,7 +34,7 @@ func Fork(units [][]byte, runID, from string) ([][]byte, error) {
 		case f.cut >= 0 && p.began > f.cut:
 			continue // it began later
 		case p.unwound:
-			return nil, fmt.Errorf("plan %s of run %s was undone after it had finished, so a fork cannot build on it: retry the run, or raise the event anew", p.shape.Name, runID)
+			return nil, fmt.Errorf("plan %s of run %s was undone after it had finished, so a fork cannot build on it: retry the run, or raise the event again", p.shape.Name, runID)
 		case !target && settled:
 			f.keepWholePlan(number)
 		default:

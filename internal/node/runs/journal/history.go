@@ -228,7 +228,7 @@ func (p *PlanHistory) Adopt(plan uint32, current *CurrentPlan) ([]Record, error)
 		case curPlan.Steps[at].Kind != old.Kind || curPlan.Steps[at].Event != old.Event:
 			curOf[i] = -1
 		case curPlan.Steps[at].Unnamed && p.StepStatus(i) != notSent:
-			return nil, fmt.Errorf("plan %s cannot go on in another shape: step %s is %s, and it cannot be told which of the steps %s it is now: run the version that made it, or give them names",
+			return nil, fmt.Errorf("plan %s cannot go on in another shape: step %s is %s, and it is not clear which of the steps %s it is now: run the version that made it, or give them names",
 				p.Shape.Name, old.Name, p.StepStatus(i), old.Kind)
 		}
 	}

@@ -373,7 +373,7 @@ func (t *retry) repeatPlan(number int) error {
 		case isUndone(state):
 			t.beginAnew(number, i)
 		case past.undoSent && state != "undo skipped":
-			return fmt.Errorf("nobody knows whether its step %s was undone: fork it instead", name)
+			return fmt.Errorf("it is unknown whether its step %s was undone: fork it instead", name)
 		case state == "ok" && past.sent == 0: // no service knows its key
 			t.addDoubt("its step %s was done by hand, and would run again", name)
 		case past.effects > 0 || t.keys[name].stands:

@@ -33,7 +33,7 @@ func (c *checker) checkSystemCall(call *ast.CallExpr) {
 	case "Mmap", "InotifyAddWatch", "Readv", "Writev", "Preadv", "Pwritev", "Preadv2", "Pwritev2", "ForkExec", "StartProcess", "os.StartProcess":
 		anonymous := function == "Mmap" && len(call.Args) > 0 && types.ExprString(call.Args[0]) == "-1"
 		if !anonymous && !c.runsOnlyAtHome(call) {
-			const orLocal = "; if each machine may use files of its own, name their folder in the setting local, which this check does not read"
+			const orLocal = "; if each machine may use files of its own, name their directory in the setting local, which this check does not read"
 			c.Report(call, finding.Differs.Rule("home-files", c.howToKeepAtHome(call)+orLocal),
 				"on another machine, %s cannot use home's files: the goroutine starts again at home, or the program ends", name)
 		}

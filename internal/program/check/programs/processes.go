@@ -67,7 +67,7 @@ func (c *checker) checkProcessState(assignment *ast.AssignStmt) {
 		case "net/http.DefaultTransport":
 			if !c.runsOnlyAtHome(assignment) {
 				c.Report(target, finding.Differs.Rule("process-state", "make the change in main, or make a value of your own"),
-					"a change of http.DefaultTransport in a member holds only there, and that member then makes its requests by itself")
+					"a change of http.DefaultTransport in a member holds only there, and that member then makes its requests itself")
 			}
 		case "net.DefaultResolver":
 			c.Report(target, finding.Differs.Rule("process-state", "make a value of your own in the goroutines that need it"),

@@ -240,7 +240,7 @@ func (j *survivalChecker) conductOf(body ast.Node) *conduct {
 		// A goroutine that can travel has a finding of its own.
 		if _, starts := j.AsStart(node); starts || source.Is[*ast.GoStmt](j.Parents[node]) {
 			if j.homebound[node] {
-				c.add(obstacle("relative", "while a goroutine that it has started and that cannot travel is alive"), node, "go")
+				c.add(obstacle("relative", "while a goroutine that it has started and that cannot migrate is alive"), node, "go")
 			} else if starts {
 				c.unawaited = append(c.unawaited, node)
 			}

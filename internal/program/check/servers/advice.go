@@ -100,7 +100,7 @@ func (c *copyChecker) obstacleToSharing(s *privateState) advice {
 	}
 	if !slices.ContainsFunc(s.writes, func(a *access) bool { return !c.changesCallsInFlight(a) }) {
 		return advice{
-			"no setting shares it safely: other copies would wait for ever for a call whose copy has died",
+			"no setting shares it safely: other copies would wait forever for a call whose copy has died",
 			"it only saves repeated work, as a singleflight.Group does",
 		}
 	}
@@ -165,7 +165,7 @@ func (c *copyChecker) adviceForLifecycle(field *types.Var) string {
 	case isFlag && !isState:
 		return c.howToOwn(field)
 	case isFlag || !isState && source.Is[*types.Basic](field.Type().Underlying()):
-		return c.phrase(advice{remove, "it tells only how far this copy has come"}, field)
+		return c.phrase(advice{remove, "it records only this copy's progress"}, field)
 	}
 	return setOwnShutdown + "; or " + remove
 }
@@ -182,7 +182,7 @@ func (c *copyChecker) adviceForClose(channel *part) string {
 
 // adviceForQueue offers to share a private channel only if that saves its values, and leads to no other fault.
 func (c *copyChecker) adviceForQueue(queue *types.Var) string {
-	const remedy = "answer only after the change"
+	const remedy = "respond only after the change"
 
 	channel, isChannel := queue.Type().Underlying().(*types.Chan)
 	isClosed, _ := c.uses(queue, closes)

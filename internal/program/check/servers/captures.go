@@ -169,7 +169,7 @@ func (c *copyChecker) checkCaptures() {
 				remedy = "add " + c.nameOf(root) + " to roots"
 			}
 			c.ReportNamed(l.node, c.nameOf(found.variable), finding.Lost.Rule("private-capture", remedy),
-				"this inherited work uses %s (%s), which start-up has made outside the roots: an heir would get a stored copy of it, and not its own",
+				"this inherited work uses %s (%s), which start-up has made outside the roots: a successor would get a stored copy of it, and not its own",
 				c.nameOf(found.variable), c.Where(found.value))
 		}
 	}

@@ -46,7 +46,7 @@ func (f *debtFinder) addDeferred(deferred *ast.DeferStmt) {
 	}
 	if rollback := d; hints[onError] != nil {
 		rollback.marks, rollback.otherwise = nil, "let it depend on a flag that success sets, and list it in inherit"
-		rollback.what += "; an heir would not see the error that it asks for"
+		rollback.what += "; a successor would not see the error that it asks for"
 		f.debts = append(f.debts, &rollback)
 	}
 }

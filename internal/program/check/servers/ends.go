@@ -115,9 +115,9 @@ func (c *copyChecker) checkSessions() {
 			}
 		}
 		if !isDeferred {
-			remedy := "do the entries' work under a lock, and share them; if clients begin anew when their entry is unknown, set accept: lost-sessions:" + c.nameOf(v)
+			remedy := "do the entries' work under a lock, and share them; if clients start a new session when their entry is unknown, set accept: lost-sessions:" + c.nameOf(v)
 			c.reportVariable(v, c.nameOf(v), finding.Lost.Rule("lost-sessions", remedy),
-				"each entry of %s needs a goroutine of its copy (%s), so a take-over ends all of them, also in a rolling upgrade", c.nameOf(v), c.Where(a.at))
+				"each entry of %s needs a goroutine of its copy (%s), so a failover ends all of them, also in a rolling upgrade", c.nameOf(v), c.Where(a.at))
 		}
 	}
 }

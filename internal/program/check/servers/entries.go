@@ -89,7 +89,7 @@ func (f *debtFinder) entryFor(m mark, hint ast.Node, sinces []ast.Stmt) (duties.
 		}
 	}
 	if declaration == nil {
-		return duties.Entry{}, errors.New("it lies in no declared function")
+		return duties.Entry{}, errors.New("it is not in a declared function")
 	}
 
 	object := f.Object(declaration.Name)

@@ -214,7 +214,7 @@ func (f *debtFinder) debtOfJob(start *ast.CallExpr, function *source.Function) *
 	return &debt{
 		code: "lost-goroutine", otherwise: "set it to a failure in a deferred call unless the work has ended, and list that call in inherit",
 		variables: []*types.Var{status},
-		what:      fmt.Sprintf("this goroutine works (%s) and then changes %s, which keeps its first value for ever if the copy ends first", f.Where(toWait.end()), f.nameOf(status)),
+		what:      fmt.Sprintf("this goroutine works (%s) and then changes %s, which keeps its first value forever if the copy ends first", f.Where(toWait.end()), f.nameOf(status)),
 	}
 }
 
@@ -312,11 +312,11 @@ func (f *debtFinder) debtOfLoop(start *ast.CallExpr, function *source.Function) 
 		channel := f.storedAs(f.channelOf(receive))
 		d.variables, d.otherwise = f.tablesOf(channel), "do its work under a lock"
 		d.why = fmt.Sprintf("a goroutine serves %s (%s)", f.nameOf(channel), f.Where(receive))
-		d.what = fmt.Sprintf("this goroutine serves %s (%s), and ends with its copy: the channel stays in the state, and its senders wait for ever", f.nameOf(channel), f.Where(receive))
+		d.what = fmt.Sprintf("this goroutine serves %s (%s), and ends with its copy: the channel stays in the state, and its senders wait forever", f.nameOf(channel), f.Where(receive))
 	} else {
 		clock := f.Where(f.clockOf(loop))
 		d.otherwise, d.why = storeDeadline, fmt.Sprintf("a goroutine changes the state by the clock (%s)", clock)
-		d.what = fmt.Sprintf("this goroutine changes the state by the clock (%s), and no other copy goes on with that when its copy ends", clock)
+		d.what = fmt.Sprintf("this goroutine changes the state by the clock (%s), and no other copy continues that work when its copy ends", clock)
 	}
 
 	if function.Object == nil {
@@ -410,7 +410,7 @@ func (f *debtFinder) addResetOfOwnTimer(reset *ast.CallExpr) {
 		f.debts = append(f.debts, &debt{
 			at: reset, code: "lost-timer", names: []string{f.functionName(callbacks[0])},
 			otherwise: "let the request make a new timer, and list that in inherit; or " + storeDeadline,
-			what:      fmt.Sprintf("this sets a timer that start-up has made (%s), so no heir has it: its change of the state (%s) is lost if the copy ends first", f.Where(maker), f.Where(change)),
+			what:      fmt.Sprintf("this sets a timer that start-up has made (%s), so no successor has it: its change of the state (%s) is lost if the copy ends first", f.Where(maker), f.Where(change)),
 		})
 		return
 	}

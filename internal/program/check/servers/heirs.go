@@ -143,7 +143,7 @@ func (f *debtFinder) judgeGoroutine(v *verdict, kind duties.Kind, function *sour
 	}
 
 	if kind == duties.Timer && loopBody(v.toWait.end()) != nil {
-		v.objection = cannotRestart(v.toWait.end(), "it waits in a loop, and so is no timer", "list it as go")
+		v.objection = cannotRestart(v.toWait.end(), "it waits in a loop, and so is not a timer", "list it as go")
 	}
 	f.judgeRestart(v, function.Body)
 }
@@ -169,14 +169,14 @@ func (f *debtFinder) judgeRestart(v *verdict, code ast.Node) {
 	}
 
 	if slices.ContainsFunc(r.waits, func(n ast.Node) bool { return f.contextOf(n) != nil }) {
-		v.needsOne = cmp.Or(v.needsOne, "an heir waits for a context")
+		v.needsOne = cmp.Or(v.needsOne, "a successor waits for a context")
 	}
 	v.objection = cmp.Or(r.lostClock(), v.objection, r.repeatedChange(), r.secondPause())
 
 	// The goroutine of a client finds its connection closed, and ends before it needs anything else.
 	isRoom := loopBody(wait) != nil && !f.servesClient(wait) && (source.IsFunction(f.Parents[code]) || f.servesLastingWork(wait))
 	if isRoom {
-		v.needsOne = cmp.Or(v.needsOne, "a successor goes on with a goroutine")
+		v.needsOne = cmp.Or(v.needsOne, "a successor resumes a goroutine")
 	}
 	if isRoom || f.waitsForClock(wait) {
 		v.objection = cmp.Or(v.objection, r.carriedVariable(), r.unfedChannel())
@@ -249,7 +249,7 @@ func (r restart) lostClock() *objection {
 			case r.makesAnew(maker.Pos()) || r.stageOf(maker) != whileServing:
 			case r.IsCall(maker, "time.NewTimer", "time.NewTicker"):
 				r.timers = append(r.timers, mark{duties.Timer, maker})
-				r.needsOne = cmp.Or(r.needsOne, "an heir waits for a stored timer")
+				r.needsOne = cmp.Or(r.needsOne, "a successor waits for a stored timer")
 			case r.IsCall(maker, "time.After", "time.Tick"):
 				return cannotRestart(maker, "it waits for a channel of package time that would never fire again", "make that channel in the goroutine, or use a Timer or Ticker")
 			}
@@ -449,7 +449,7 @@ func (f *debtFinder) replacedOperand(m mark) *objection {
 			}
 			isReceiverInPlace := v != nil && e == call.Fun && !isReference(v.Type())
 			if v != nil && !isReceiverInPlace && slices.ContainsFunc(f.Writes[v], func(write ast.Node) bool { return !source.Is[*ast.CallExpr](write) && replaces(write) }) {
-				return &objection{e, "unsafe-heir", fmt.Sprintf("an heir would read %s when it has changed", f.nameOf(v)), "copy it into a local variable first"}
+				return &objection{e, "unsafe-heir", fmt.Sprintf("a successor would read %s when it has changed", f.nameOf(v)), "copy it into a local variable first"}
 			}
 		}
 	}
@@ -494,7 +494,7 @@ func (f *debtFinder) perCopyRelease(m mark, code []ast.Node) *objection {
 		if m.kind == duties.Go || m.kind == duties.Timer {
 			do = "let the goroutine do without it"
 		}
-		return &objection{node, "unsafe-heir", fmt.Sprintf("an heir would release %s, which it has not taken", f.nameOf(v)), do}
+		return &objection{node, "unsafe-heir", fmt.Sprintf("a successor would release %s, which it has not taken", f.nameOf(v)), do}
 	}
 	return nil
 }

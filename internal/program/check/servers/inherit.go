@@ -219,19 +219,19 @@ func (c *copyChecker) checkCompanions(d *debt) {
 	}
 	if j := slices.IndexFunc(f.judge(l.mark).stops, isMissing); b.objection == nil && j >= 0 {
 		c.ReportNamed(f.judge(l.mark).stops[j].node, name, finding.Lost.Rule("deferred-removal", c.howToInherit(b.entries)),
-			`if its copy is killed, this deferred call does not run, and the work of "%s" goes on without it`, l.entry)
+			`if its copy is killed, this deferred call does not run, and the work of "%s" continues without it`, l.entry)
 	}
 	if b.objection == nil && slices.ContainsFunc(bridge.withs, isMissing) {
 		c.ReportNamed(l.node, name, finding.Lost.Rule("registration-gap", c.howToInherit(b.entries)),
-			"a copy that is killed between the registration (%s) and this statement leaves a ghost", c.Where(bridge.registration))
+			"a copy that is killed between the registration (%s) and this statement leaves a stale entry", c.Where(bridge.registration))
 	}
 
 	if bridge.gap == nil || l.since != nil && l.since.End() <= bridge.gap.Pos() {
 		return
 	}
-	r := finding.Lost.Rule("registration-gap", "move this statement right behind the registration")
+	r := finding.Lost.Rule("registration-gap", "move this statement directly after the registration")
 	if l.kind.IsPosition() {
-		r.Do = "take the registration back in a deferred call right behind it, and list that call in inherit"
+		r.Do = "undo the registration in a deferred call directly after it, and list that call in inherit"
 	}
 	if bridge.isSure {
 		r.Kind = finding.Refused
@@ -239,6 +239,6 @@ func (c *copyChecker) checkCompanions(d *debt) {
 	if b.hasSince() {
 		r.Do = fmt.Sprintf(`replace "%s" with "%s" in inherit; or %s`, l.entry, b.entries[0].Name, r.Do)
 	}
-	c.ReportNamed(l.node, name, r, "the request may block (%s) between its registration (%s) and this statement: a copy that is killed then leaves a ghost",
+	c.ReportNamed(l.node, name, r, "the request may block (%s) between its registration (%s) and this statement: a copy that is killed then leaves a stale entry",
 		c.Where(bridge.gap), c.Where(bridge.registration))
 }

@@ -93,7 +93,7 @@ func explainSessions(findings []finding.Finding, tables []*types.Var, obstacle f
 	remedy, _, _ := strings.Cut(obstacle.Do, "; or ")
 	for i, f := range findings {
 		if f.Code == "lost-sessions" && slices.Contains(tables, f.Variable) {
-			findings[i].What += fmt.Sprintf(". To share it would leave a fault at %s:%d: %s", filepath.Base(obstacle.File), obstacle.Line, obstacle.What)
+			findings[i].What += fmt.Sprintf(". Sharing it would leave a problem at %s:%d: %s", filepath.Base(obstacle.File), obstacle.Line, obstacle.What)
 			findings[i].Do = remedy + ", and run init again; or " + f.Do
 		}
 	}
@@ -130,7 +130,7 @@ func (p *planner) furtherNeeds() needs {
 		}
 
 		for _, found := range f.capturesOf(l) {
-			n.addRoot(f.rootOfCapture(found), fmt.Sprintf("inherited work uses it (%s), and an heir must find its own", p.Where(l.node)))
+			n.addRoot(f.rootOfCapture(found), fmt.Sprintf("inherited work uses it (%s), and a successor must find its own", p.Where(l.node)))
 		}
 		if keeper := f.privateKeeperOf(l.mark); keeper != nil && (c.state.parts[keeper] != nil || !keeper.IsField() && p.isSoundRoot(keeper)) {
 			n.addRoot(keeper, fmt.Sprintf("any copy must be able to stop the timer that it keeps (%s)", p.Where(l.node)))

@@ -197,7 +197,7 @@ func (p *planner) observe() {
 		p.Findings = slices.DeleteFunc(p.Findings, func(f finding.Finding) bool { return f.Code == "private-state" && f.Name == o.Name })
 		p.Findings = append(p.Findings, finding.Finding{
 			File: o.File, Line: o.Line, Kind: finding.Lost, Code: observedState, Name: o.Name, Do: o.Do,
-			What: reasonForSeen(o.Name) + ", and a take-over loses it: " + o.Why,
+			What: reasonForSeen(o.Name) + ", and a failover loses it: " + o.Why,
 		})
 	}
 }

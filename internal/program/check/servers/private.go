@@ -86,7 +86,7 @@ func (c *copyChecker) checkFurtherHolders() {
 func (c *copyChecker) outcomeOfPrivate() (finding.Kind, string) {
 	switch {
 	case c.settings.OneActive:
-		return finding.Lost, "a take-over loses it"
+		return finding.Lost, "a failover loses it"
 	case c.settings.OwnShutdown:
 		return finding.Wrong, "each copy has its own"
 	}
@@ -318,7 +318,7 @@ func (c *copyChecker) checkPrivateQueues() {
 		if isRelayed := c.lacksBuffer(a.variable) && c.EnclosingLoop(a.node) != nil; !isRelayed && !c.awaitsReply(a.node) {
 			delete(feedsState, a.variable)
 			c.reportUse(a.node, a.variable, finding.Differs.Rule("private-queue", c.adviceForQueue(a.variable)),
-				"changes of the state wait in %s, which dies with its copy: a request that was answered may be lost", c.nameOf(a.variable))
+				"changes of the state wait in %s, which dies with its copy: a request that was acknowledged may be lost", c.nameOf(a.variable))
 		}
 	}
 }

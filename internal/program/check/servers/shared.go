@@ -45,7 +45,7 @@ func (c *copyChecker) checkSharedAccesses() {
 			c.checkUnlockedChange(a)
 		case a.operation == reads && held.reading == 0 && guarded[a.variable] && (replaced[a.variable] || c.readsContents(a.node)):
 			c.reportUse(a.node, a.variable, finding.Luck.Rule("unlocked-read", "take the lock, at least for reading; or "+setOneActive),
-				"%s is read without its lock: the copy may miss a change that another copy has already answered", c.nameOf(a.variable))
+				"%s is read without its lock: the copy may miss a change that another copy has already acknowledged", c.nameOf(a.variable))
 		}
 		reported[key] = len(c.Findings) > before
 	}

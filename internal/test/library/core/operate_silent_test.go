@@ -83,7 +83,7 @@ func TestSilence_IsNoAnswer(t *testing.T) {
 		}
 		name, ops := string(away.Name()), executor.Operate(here)
 
-		expect("Runs without the hub", distgear.ErrNoNode, "no hub answers", func() error { return listRuns(away, run.ID()) })
+		expect("Runs without the hub", distgear.ErrNoNode, "no hub responds", func() error { return listRuns(away, run.ID()) })
 		expect("FindRun without the hub", distgear.ErrUnknown, "ledger", func() error { _, err := away.FindRun(ctx, "in-the-ledger"); return err })
 		expect("WatchRun without the hub", distgear.ErrUnknown, "ledger", func() error { return firstError(away.WatchRun(ctx, "in-the-ledger")) })
 

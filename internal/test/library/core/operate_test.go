@@ -170,7 +170,7 @@ func TestDurable_D5_Fork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.ForkRun(ctx, waits.ID(), "pay", nil); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "goes on") {
+		if _, err := n.ForkRun(ctx, waits.ID(), "pay", nil); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "has not ended") {
 			t.Errorf("a fork of a run that goes on: %v", err)
 		}
 	}

@@ -28,7 +28,7 @@ func TestUndeliverableValues(t *testing.T) {
 	large := retried("large", func() any { return giant })
 	number := retried("number", func() any { return math.NaN() })
 	channel := retried("channel", func() any { return make(chan int) })
-	wanted := map[*distgear.Action[string, any]]string{large: "the result has 67108866 bytes encoded", number: "JSON has no such number", channel: "chan int cannot travel"}
+	wanted := map[*distgear.Action[string, any]]string{large: "the result has 67108866 bytes encoded", number: "JSON has no such number", channel: "chan int cannot be sent"}
 	nested := &distgear.Event[string, string]{Name: "nested", On: func(context.Context, *distgear.Run, string) (string, error) {
 		ran.Add(1)
 		return giant, nil
@@ -153,7 +153,7 @@ func TestHandle_TypesThatCannotTravel(t *testing.T) {
 	)
 	for _, want := range []string{
 		"pay: its input: codec: core_test.cents would arrive empty", "its result: codec: core_test.endpoint would arrive without Weight",
-		"tell: its input: codec: chan int cannot travel", "its field F is a func()",
+		"tell: its input: codec: chan int cannot be sent", "its field F is a func()",
 	} {
 		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v\nwant …%s…", err, want)

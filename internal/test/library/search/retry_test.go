@@ -54,7 +54,7 @@ func TestRetryReplacesOnlyAChildOfWhichNothingStands(t *testing.T) {
 		continues          bool // the child pays in each of two rounds
 		refusal            string
 	}{
-		{name: "an earlier round", undo: true, durable: true, continues: true, refusal: "does not tell all that the child has done"},
+		{name: "an earlier round", undo: true, durable: true, continues: true, refusal: "does not record everything that the child has done"},
 		{name: "undone", undo: true, durable: true},
 		{name: "undone in a grandchild", undo: true, durable: true, far: true},
 		{name: "no undo", durable: true, refusal: "p/pay of its child o/p/child/do was not undone"},

@@ -79,7 +79,7 @@ func crashes(c ctx, r run) {
 }
 
 func actsEarly(c ctx, r run) error {
-	_ = r.Signal(c, "expired", nil) // want suspended: goes on to the effect
+	_ = r.Signal(c, "expired", nil) // want suspended: proceeds to the effect
 	return os.Remove("draft")       //distgear:accept effect removing twice does no harm
 }
 
