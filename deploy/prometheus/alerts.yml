@@ -11,7 +11,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer scrapes. Check that its process runs."
+          summary: "{{ $labels.instance }} does not respond to scrapes. Check that its process runs."
 
       - alert: DistGearHubUnreachable
         # A dead hub cannot report a 0, so a job that has lost the series counts too: for a day, and
@@ -144,7 +144,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The hub refuses new runs and tasks: it has no room for ended ones. Give it more disk, or raise --retain-size."
+          summary: "The hub refuses new runs and tasks: it has no space for ended ones. Give it more disk, or raise --retain-size."
 
       - alert: DistGearCommandsFailing
         expr: sum by (job, kind) (rate(distgear_commands_total{outcome!="ok"}[5m])) / sum by (job, kind) (rate(distgear_commands_total[5m])) > 0.1
@@ -189,7 +189,7 @@ groups:
           unless max by (job, executor) (last_over_time(distgear_executor_tasks_failed_total{durable="true"}[1h] offset 15m)))
         labels: {severity: warning}
         annotations:
-          summary: "Durable tasks of {{ $labels.executor }} have failed for good. distgear doctor names the latest."
+          summary: "Durable tasks of {{ $labels.executor }} have failed permanently. distgear doctor names the latest."
 
       - alert: DistGearTaskParked
         expr: max by (job, executor) (distgear_executor_tasks{state="parked"}) > 0
@@ -211,7 +211,7 @@ groups:
         expr: max by (job, state) (distgear_state_repeated_crashes) >= 2
         labels: {severity: critical}
         annotations:
-          summary: "Copies of {{ $labels.state }} crash again and again. Find them with distgear state copies --ended, and read their output."
+          summary: "Copies of {{ $labels.state }} crash repeatedly. Find them with distgear state copies --ended, and read their output."
 
       - alert: DistGearStateWithoutCopy
         # A state that was imported, or has rested for a day, is not missed.

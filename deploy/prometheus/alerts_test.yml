@@ -13,7 +13,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, instance: a}
-            exp_annotations: {summary: "a does not answer scrapes. Check that its process runs."}
+            exp_annotations: {summary: "a does not respond to scrapes. Check that its process runs."}
 
   - interval: 1m
     input_series:
@@ -55,7 +55,7 @@ tests:
         eval_time: 26h
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, instance: hub}
-            exp_annotations: {summary: "hub does not answer scrapes. Check that its process runs."}
+            exp_annotations: {summary: "hub does not respond to scrapes. Check that its process runs."}
 
   - interval: 1m
     input_series:
@@ -240,7 +240,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
-            exp_annotations: {summary: "The hub refuses new runs and tasks: it has no room for ended ones. Give it more disk, or raise --retain-size."}
+            exp_annotations: {summary: "The hub refuses new runs and tasks: it has no space for ended ones. Give it more disk, or raise --retain-size."}
 
   - interval: 1m
     input_series:
@@ -290,9 +290,9 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, severity: warning, executor: x}
-            exp_annotations: {summary: "Durable tasks of x have failed for good. distgear doctor names the latest."}
+            exp_annotations: {summary: "Durable tasks of x have failed permanently. distgear doctor names the latest."}
           - exp_labels: {job: bad, severity: warning, executor: new}
-            exp_annotations: {summary: "Durable tasks of new have failed for good. distgear doctor names the latest."}
+            exp_annotations: {summary: "Durable tasks of new have failed permanently. distgear doctor names the latest."}
 
   # The tests of package hub give real scrapes to the alerts of states. These cases add what takes time.
   # The waits of "good" are for the lease of a dead copy, or have just become long.
@@ -318,7 +318,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, severity: critical, state: x}
-            exp_annotations: {summary: "Copies of x crash again and again. Find them with distgear state copies --ended, and read their output."}
+            exp_annotations: {summary: "Copies of x crash repeatedly. Find them with distgear state copies --ended, and read their output."}
 
   # The states of "good" were imported, are between two copies, and were dropped.
   - interval: 1m

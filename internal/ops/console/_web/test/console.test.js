@@ -415,7 +415,7 @@ describe("console", () => {
     await see("[aria-label=Value]", "carla21@example.com");
     await enter("Search keys and values", "example.com");
     await see(".progress", "incomplete", "100 found");
-    await button("Go on").click();
+    await button("Continue").click();
     await see(".progress", /^complete/, "120 found");
     await enter("Search keys and values", "the-secret");
     await see(".tree", "No key or value has this text");
@@ -934,7 +934,7 @@ describe("console", () => {
     "a gateway without the key says what it cannot show or send",
     async () => {
       await page.goto(`${await cluster.startSealedRun("sealed")}/#/runs/sealed`);
-      await see(".notice", /Sealed with the key \w{8}, which this gateway lacks/);
+      await see(".notice", /Encrypted with the key \w{8}, which this gateway lacks/);
       await see(".facts div", "Status", "sealed with the key");
       assert.ok(!(await page.textContent("main")).includes("secret"));
 

@@ -17,7 +17,7 @@ export class Problem extends Error {
   }
 
   static from(error: unknown): Problem {
-    return error instanceof Problem ? error : new Problem("The gateway does not answer.");
+    return error instanceof Problem ? error : new Problem("The gateway does not respond.");
   }
 
   /** Whether the same request is likely to succeed later. */
@@ -63,7 +63,7 @@ async function send(path: string, init: RequestInit, bearer = token.value): Prom
   const body = await response.json().catch(() => ({})); // a proxy may answer with anything
   const retryAfterMs = 1000 * (Number(response.headers.get("Retry-After")) || 0);
   throw new Problem(
-    body.detail ?? `The gateway answers with status ${response.status}.`,
+    body.detail ?? `The gateway responded with status ${response.status}.`,
     response.status,
     body.outcome,
     retryAfterMs,

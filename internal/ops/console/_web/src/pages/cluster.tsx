@@ -37,7 +37,7 @@ function hubsOf(ledger: Ledger, configured: number) {
   hubs.push(...silent.map((name) => ({ name, role: "away" })));
 
   if (writer) hubs.unshift({ name: writer, role: "writer" });
-  while (hubs.length < configured) hubs.push({ name: "no answer", role: "away" });
+  while (hubs.length < configured) hubs.push({ name: "no response", role: "away" });
   return hubs;
 }
 
@@ -50,7 +50,7 @@ function Hubs({ hub, ledger, alone }: Health) {
     );
   if (!hub || !ledger)
     return (
-      <Notice tone="bad" title="No hub answers">
+      <Notice tone="bad" title="No hub responds">
         Start the hub, or at least two of three.
       </Notice>
     );

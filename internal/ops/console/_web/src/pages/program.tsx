@@ -31,7 +31,7 @@ export function ProgramPage({ name }: { name: string }) {
             style="danger"
             path={url`v1/programs/${name}/stop`}
             fields={[{ name: "reason", hint: "Kept in the audit log" }]}
-            effect="The program ends at once in all its processes. Work that it has not saved is lost."
+            effect="The program ends immediately in all its processes. Work that it has not saved is lost."
           />
         )}
       </Heading>

@@ -45,7 +45,7 @@ export function RunPage({ id }: { id: string }) {
             <Decisions run={run} />
             <HeldBack by={run.paused} page="#/runs" />
             {missingKey(run) && (
-              <Notice tone="idle" title={`Sealed with the key ${missingKey(run)}, which this gateway lacks`}>
+              <Notice tone="idle" title={`Encrypted with the key ${missingKey(run)}, which this gateway lacks`}>
                 Only a gateway with that key shows the run's plans and values, or can send it a value.
               </Notice>
             )}

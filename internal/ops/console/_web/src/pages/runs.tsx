@@ -42,7 +42,7 @@ function repairsOf(filter: URLSearchParams): RepairAction[] {
     offer(
       "Terminate, undoing nothing",
       "terminate",
-      "The runs end immediately. Whatever their steps have left behind is yours to clean up.",
+      "The runs end immediately. You must clean up what their steps have done.",
     ),
     offer("Skip stuck undos", "resolve", "The undos are given up, and what their steps have changed stays.", {
       how: "skip",

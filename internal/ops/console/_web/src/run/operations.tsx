@@ -47,7 +47,7 @@ export function RunOperations({ run }: { run: Run }) {
           style="danger"
           path={url`v1/runs/${run.id}/terminate`}
           fields={[reason]}
-          effect="The run ends at once and nothing is undone. Whatever its steps have left behind is yours to clean up."
+          effect="The run ends immediately and nothing is undone. You must clean up what its steps have done."
         />
       )}
       {!open && run.durable && (
@@ -114,7 +114,7 @@ export function Decisions({ run }: { run: Run }) {
       )}
       {run.needs?.map((need) => (
         <Notice tone="warn" title={`Waits for a worker of ${need}`}>
-          Start a node that handles it. The run then goes on by itself.
+          Start a node that handles it. The run then resumes automatically.
         </Notice>
       ))}
       {stuck.map((step) => (
@@ -152,7 +152,7 @@ function Approval({ run, name }: { run: Run; name: string }) {
             {...common}
             verb="Refuse"
             body={{ name, approved: false }}
-            effect="The handler receives the refusal and decides how the run goes on. This cannot be taken back."
+            effect="The handler receives the refusal and decides how the run continues. This cannot be taken back."
           />
           <Operate
             {...common}

@@ -37,7 +37,7 @@ export function Matches(props: { state: string; path: string; text: string; sele
           {last?.hidden && " Hidden values are not searched."}
         </small>
         {!hasEnded && problem?.temporary !== false && (
-          <button onClick={running ? stop : goOn}>{running ? "Stop" : "Go on"}</button>
+          <button onClick={running ? stop : goOn}>{running ? "Stop" : "Continue"}</button>
         )}
       </div>
       {problem && <Failed problem={problem} />}

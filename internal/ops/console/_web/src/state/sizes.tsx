@@ -61,7 +61,7 @@ function SizeTable({ of: sizes }: { of: StateSizes }) {
   const notes = [
     "Bytes of content, without the hub's overhead. A shared object counts for the first field that leads to it.",
     whole.sampled && `Large collections are estimated from samples, of ${count(sizes.counted)} values in all.`,
-    whole.may_overlap && "A sample cannot tell whether it counts an object twice; an exact count can.",
+    whole.may_overlap && "A sample may count an object twice; an exact count does not.",
     sizes.hidden && "Hidden values are not counted.",
     sizes.rounded && "Without the right look, sizes are rounded up to whole KiB.",
     sizes.more && "Smaller fields are not listed.",
