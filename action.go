@@ -19,7 +19,7 @@ import (
 	"github.com/distgear/distgear/internal/node/runs"
 )
 
-// The defaults of Action.Timeout and Action.Queue.
+// The defaults of Action.Timeout and Action.QueueTimeout.
 const (
 	defaultTimeout = 30 * time.Second
 	defaultQueue   = runs.DefaultQueue
@@ -68,10 +68,16 @@ type Action[In, Out any] struct {
 	// then still run beside the next attempt or the undo. The node that runs the action applies its own Heartbeat.
 	Heartbeat time.Duration
 
-	// Queue limits how long an attempt may wait to start; after that it never will. Zero means 10s.
+	// QueueTimeout limits how long an attempt may wait to start. After that it fails with [ErrQueueTimeout], and
+	// never runs. Zero means 10s.
 	//
 	// A step of a durable run for any node also waits while no node handles the action, as during a deploy.
-	// Queue limits that wait too, and there zero means no limit.
+	// QueueTimeout limits that wait too, and there zero means no limit.
+	QueueTimeout time.Duration
+
+	// Queue takes the place of a QueueTimeout that is zero, and is otherwise ignored.
+	//
+	// Deprecated: Use [Action.QueueTimeout].
 	Queue time.Duration
 
 	// Retries is the number of further attempts after a failure. Zero means none or, with a
@@ -85,7 +91,7 @@ type Action[In, Out any] struct {
 	// calls or tasks, and as retries. An attempt counts for Concurrency until its function returns, or is abandoned.
 	//
 	// A step or a call waits where it is made, and a durable run that only waits so is on no node. The wait does not
-	// count for Timeout, and for Queue only if that is set. A waiting task normally takes no slot of a worker.
+	// count for Timeout, and for QueueTimeout only if that is set. A waiting task normally takes no slot of a worker.
 	Limits Limits
 
 	codecs codec.Pair[In, Out]
@@ -120,7 +126,7 @@ type Did[In, Out any] struct {
 	Out     Out              // the result of Do; the zero value unless Outcome is OK
 	Outcome Outcome          // OK, FailedDirty or Unknown
 	Err     error            // the error of Do; nil if Outcome is OK
-	Key     string           // KeyOf the Undo: Do's key with another suffix; see StepKeyOf
+	Key     string           // the Undo's IdempotencyKey: Do's key with another suffix; see StepIdempotencyKey
 	Node    cluster.NodeName // where Do ran
 }
 
@@ -140,6 +146,9 @@ func (a *Action[In, Out]) attemptTimeout() time.Duration {
 	return orDefault(a.Timeout, defaultTimeout)
 }
 
+// queueTimeout returns how long an attempt may wait to start; zero means that the action sets no limit.
+func (a *Action[In, Out]) queueTimeout() time.Duration { return orDefault(a.QueueTimeout, a.Queue) }
+
 // mayRetry reports whether a failure can be followed by another attempt.
 func (a *Action[In, Out]) mayRetry() bool { return backoff.Policy(a.Backoff).Allows(a.Retries, 1) }
 
@@ -157,9 +166,9 @@ func (a *Action[In, Out]) checkTypes() error {
 	return fault.BadTypes(codecs.In.DecodeFault(), codecs.Out.EncodeFault())
 }
 
-// checkLimits returns an error if Timeout, Heartbeat, Queue, Retries or Backoff is out of range.
+// checkLimits returns an error if Timeout, Heartbeat, QueueTimeout, Retries or Backoff is out of range.
 func (a *Action[In, Out]) checkLimits() error {
-	if uint64(a.Timeout) <= uint64(durations.Max32) && a.Queue >= 0 && a.Retries >= 0 && a.Heartbeat >= 0 && a.Backoff == (Backoff{}) { // fast path
+	if uint64(a.Timeout) <= uint64(durations.Max32) && a.queueTimeout() >= 0 && a.Retries >= 0 && a.Heartbeat >= 0 && a.Backoff == (Backoff{}) { // fast path
 		return nil
 	}
 
@@ -167,9 +176,13 @@ func (a *Action[In, Out]) checkLimits() error {
 	if a.Retries < 0 {
 		retries = fmt.Errorf("its Retries %d are negative", a.Retries)
 	}
+	queueField := "its QueueTimeout"
+	if a.QueueTimeout == 0 {
+		queueField = "its Queue"
+	}
 	return errors.Join(
 		durations.Check("its Timeout", a.Timeout, durations.Max32),
-		durations.Check("its Queue", a.Queue, math.MaxInt64),
+		durations.Check(queueField, a.queueTimeout(), math.MaxInt64),
 		durations.Check("its Heartbeat", a.Heartbeat, math.MaxInt64),
 		retries,
 		backoff.Policy(a.Backoff).Check(),

@@ -27,8 +27,8 @@ func (n *Node) CheckInput(ctx context.Context, event string, in json.RawMessage,
 // cannot decode v, or would ignore a name that looks like a misspelt field. If strict is set, any
 // unknown name is an error.
 //
-// The type is known only from what the handler passes to [Run.Signal]. So the check needs a node on
-// which the event's handler has waited for this signal since the node started. If there is none,
+// The type is known only from what the handler passes to [Message.Decode]. So the check needs a node on
+// which the event's handler has decoded such a signal since the node started. If there is none,
 // CheckSignal returns nil, and any problem shows when the signal is sent.
 func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v json.RawMessage, strict bool) error {
 	_, err := n.checkSignal(ctx, id, name, v, strict)
@@ -39,7 +39,7 @@ func (n *Node) CheckSignal(ctx context.Context, id record.RunID, name string, v 
 func (n *Node) checkSignal(ctx context.Context, id record.RunID, name string, v []byte, strict bool) (fits bool, _ error) {
 	rec, err := n.FindRun(ctx, id)
 	if err != nil {
-		return false, nil //nolint:nilerr // SignalRun will report it
+		return false, nil //nolint:nilerr // sending the signal will report it
 	}
 
 	if err := n.durableRuns.CheckPlainSignal(ctx, string(id)); errors.Is(err, ErrSealed) {

@@ -30,7 +30,7 @@ var (
 	// ErrInvalid means that a plan, input or option is not valid. The command never ran.
 	ErrInvalid = fault.ErrInvalid
 
-	// ErrQueueTimeout means that the command did not start within [Action.Queue]. It never ran.
+	// ErrQueueTimeout means that the command did not start within [Action.QueueTimeout]. It never ran.
 	ErrQueueTimeout = fault.ErrQueueTimeout
 
 	// ErrUnknown means that no outcome was confirmed. The command may have run, or may still be

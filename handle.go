@@ -79,27 +79,30 @@ func (c *Command) Decode(v any) error {
 	return change.Err
 }
 
-// KeyOf returns the idempotency key of the command that ctx belongs to. The key is unique to the
-// command, and the same in all its attempts. The Do and the Undo of a step have different keys; see
-// [StepKeyOf]. The key is empty for a plain [Action.Call] and outside of handlers.
-func KeyOf(ctx context.Context) string {
+// IdempotencyKey returns the idempotency key of the command that ctx belongs to. The key is unique to
+// the command, and the same in all its attempts, so another service can use it to recognize a repeated
+// request. The Do and the Undo of a step have different keys; see [StepIdempotencyKey]. The key is empty
+// for a plain [Action.Call] and outside of handlers.
+//
+// DistGear chooses this key. It is unrelated to the key that [Key] and [WithKey] set for [Limits].
+func IdempotencyKey(ctx context.Context) string {
 	key, _ := ctx.Value(runner.Key{}).(string)
 	return key
 }
 
-// StepKeyOf returns the idempotency key that the Do and the Undo of a step share, in all their
+// StepIdempotencyKey returns the idempotency key that the Do and the Undo of a step share, in all their
 // attempts. With it an Undo can name the request that Do made, even if Do's result never arrived:
 //
 //	Do: func(ctx context.Context, o Order) (Receipt, error) {
-//		return bank.Charge(ctx, distgear.StepKeyOf(ctx), o.Price)
+//		return bank.Charge(ctx, distgear.StepIdempotencyKey(ctx), o.Price)
 //	},
 //	Undo: func(ctx context.Context, _ distgear.Did[Order, Receipt]) error {
-//		return bank.Refund(ctx, distgear.StepKeyOf(ctx))
+//		return bank.Refund(ctx, distgear.StepIdempotencyKey(ctx))
 //	},
 //
-// It is [KeyOf] without a final "/do" or "/undo". So it is empty for a plain [Action.Call] and
+// It is [IdempotencyKey] without a final "/do" or "/undo". So it is empty for a plain [Action.Call] and
 // outside of handlers.
-func StepKeyOf(ctx context.Context) string { return wire.StepKey(KeyOf(ctx)) }
+func StepIdempotencyKey(ctx context.Context) string { return wire.StepKey(IdempotencyKey(ctx)) }
 
 // offers is an immutable snapshot of the handlers of a node.
 type offers struct{ byKind map[string]*offer }

@@ -104,12 +104,12 @@ func (k keyOption) apply(o *raiseOptions) {
 
 // Key gives the run a key, such as its tenant: 1 to 200 bytes without control characters. [Limits] apply to each
 // key, and the keys of durable runs take turns even without limits, so that the backlog of one delays no other. The
-// run's steps, children, forks and later rounds inherit the key.
+// run's steps, children, forks and later rounds inherit the key. The handler reads it with [Run.Key].
 //
-// A key is no idempotency key: for that see [ID] and [KeyOf].
+// This key does not deduplicate work: for that see [ID] and [IdempotencyKey].
 func Key(key string) RaiseOption { return keyOption(key) }
 
-// Key gives the step another key than that of its run, and returns s. See [Key].
+// Key gives the step a key that replaces that of its run, and returns s. See [Key].
 func (s *Step[Out]) Key(key string) *Step[Out] {
 	if err := checkKey(key); err != nil {
 		s.plan.faults = append(s.plan.faults, fmt.Errorf("step %d (%s): %w", s.index+1, s.inner.Kind, err))
@@ -120,7 +120,8 @@ func (s *Step[Out]) Key(key string) *Step[Out] {
 
 type callKey struct{}
 
-// WithKey returns a context under which [Action.Call] and [Action.Send] have a key. See [Key].
+// WithKey returns a context under which [Action.Call] and [Action.Send] have a key for [Limits]. See [Key].
+// The key does not affect the action's [IdempotencyKey].
 func WithKey(ctx context.Context, key string) context.Context {
 	return context.WithValue(ctx, callKey{}, key)
 }
@@ -214,7 +215,7 @@ func (n *Node) queueForLeave(ctx context.Context, call *callState, kind, key str
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %s has waited for its limits: %w", ErrQueueTimeout, kind, context.Cause(ctx))
 	case <-late:
-		err = fmt.Errorf("%w: %s has waited for its limits for its Queue of %s", ErrQueueTimeout, kind, queue)
+		err = fmt.Errorf("%w: %s exceeded its QueueTimeout of %s while waiting for its limits", ErrQueueTimeout, kind, queue)
 	}
 
 	if err != nil {

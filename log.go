@@ -54,7 +54,7 @@ func (h logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 func (h logHandler) WithGroup(name string) slog.Handler { return logHandler{h.Handler.WithGroup(name)} }
 
 func logAttrs(ctx context.Context, scope *observe.Scope) (attrs []slog.Attr) {
-	position := scope.Locate(KeyOf(ctx))
+	position := scope.Locate(IdempotencyKey(ctx))
 	position.Each(func(name, value string) { attrs = append(attrs, slog.String(name, value)) })
 	if position.Undo {
 		attrs = append(attrs, slog.Bool("undo", true))

@@ -313,8 +313,10 @@ func (n *Node) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// Room returns the node's interface for the other packages of this module. Programs have no use for
-// it.
+// Room returns the node's interface for the other packages of this module.
+//
+// Deprecated: Room is for DistGear's own packages. Its result has an internal type, which may change in
+// any release.
 func (n *Node) Room() *nodeapi.Node { return &n.api }
 
 // Name returns the name of the node.

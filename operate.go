@@ -9,20 +9,8 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/runs/durable"
-	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/record"
 )
-
-// Runs returns an iterator over the runs that live nodes remember and the durable runs that the hub
-// knows, newest first and without their plans. A durable run that has had to wait for its start counts from its
-// raise. Those that ended before the latest 10,000 come last, by their ends. A list that ends without an error is
-// complete, but may lack one of these last runs if that is retried, undone or forked meanwhile.
-//
-// If the hub or a live node does not answer within 5s, the iterator yields the runs of the others,
-// and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and then [ErrLeft].
-func (n *Node) Runs(ctx context.Context) iter.Seq2[record.Run, error] {
-	return n.SearchRuns(ctx, record.Query{})
-}
 
 // FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
 // remembers its last 1,000 runs, up to 32 MiB. Durable runs are kept for [Event.Retain]
@@ -63,22 +51,8 @@ func (n *Node) ResolveUndo(ctx context.Context, id record.RunID, step string, ho
 	return n.notFoundOrLeft(n.finder().Resolve(ctx, id, step, how, reason))
 }
 
-// SignalRun sends a signal with the value v, which may be nil, to a durable run. The run keeps the
-// signal until its handler receives it with [Run.Signal]. If the run ends before that, its record lists the
-// signal as Untaken, and the node that ended the run logs a warning.
-//
-// A nil error means that the signal is stored, and [ErrUnknown] that it may be. If the run has
-// ended, the error is [ErrInvalid].
-func (n *Node) SignalRun(ctx context.Context, id record.RunID, name string, v any) error {
-	b, err := encodeSignal(v)
-	if err != nil {
-		return fmt.Errorf("%w: signal %s: %w", ErrInvalid, name, err)
-	}
-	return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: name, Value: n.types.MarkWrongSignal(name, v, b)})
-}
-
 // ApproveRun sends a decision to a durable run that waits for it in [Run.Approve], or will later.
-// Its errors are those of [Node.SignalRun].
+// Its errors are those of [Node.TellRun].
 func (n *Node) ApproveRun(ctx context.Context, id record.RunID, name string, a record.Approval) error {
 	s, err := runs.ApprovalSignal(name, a)
 	if err != nil {

@@ -20,6 +20,8 @@ import (
 // the attempt runs. Outside an action it does nothing. In an Undo it is only a sign of life.
 //
 // It returns [ErrInvalid], and reports nothing, if v cannot be encoded or has more than 16 KiB.
+//
+// The submitter of a task does not receive v. To show it how much of the task is done, use executor.Progress.
 func Progress[T any](ctx context.Context, v T) error {
 	b, err := codec.Append(make([]byte, 0, initialPayloadCap), v)
 	if err != nil {

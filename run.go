@@ -23,6 +23,10 @@ type Run struct {
 // ID returns the ID of the run.
 func (r *Run) ID() record.RunID { return r.inner.ID() }
 
+// Key returns the key that the option [Key] gave the run, or that the run inherited. It is empty if the
+// run has none. The run's actions cannot read the key, so pass it in their input if they need it.
+func (r *Run) Key() string { return r.inner.Key() }
+
 // Node returns the node that is handling the run.
 func (r *Run) Node() *Node { return r.node }
 
@@ -106,33 +110,15 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 //
 // A durable run that does nothing but wait for more than a second is suspended, and occupies no
 // node. Sleep then returns [ErrSuspended], on which the handler must return at once. The handler is
-// called again when the time has come. [Run.Signal] and [Run.Approve] suspend a run in the same
+// called again when the time has come. [Run.Receive] and [Run.Approve] suspend a run in the same
 // way.
 //
-// A durable run records the deadline of a context when the context is first passed to Sleep, Signal,
+// A durable run records the deadline of a context when the context is first passed to Sleep, Receive,
 // Approve or Do. If the handler is called again before that, [context.WithTimeout] starts anew. For
 // a deadline that includes earlier waits, count from [Run.Now]:
 //
 //	limited, cancel := context.WithDeadline(ctx, r.Now().Add(time.Hour))
 func (r *Run) Sleep(ctx context.Context, d time.Duration) error { return r.inner.Sleep(ctx, d) }
-
-// Signal waits for the named signal (see [Node.SignalRun]) and decodes its value into v. If v is
-// nil, the value is discarded. Each signal is received once. The run must be durable, and may be
-// suspended as in [Run.Sleep].
-//
-// A timeout of ctx starts anew if the run is suspended before it first uses ctx. [Run.Sleep] shows
-// how to set a deadline that does not.
-//
-// A value that does not fit v is treated as in [Message.Decode].
-func (r *Run) Signal(ctx context.Context, name string, v any) error {
-	r.node.types.RememberSignal(r.inner.Event(), name, v)
-
-	m, err := r.inner.AwaitMessage(ctx, runs.SignalQuery{Names: []string{name}})
-	if err != nil || v == nil {
-		return err
-	}
-	return r.decodeSignal(&m, v)
-}
 
 // Approve waits for the named decision; see [Node.ApproveRun]. The run must be durable, and may be
 // suspended as in [Run.Sleep].

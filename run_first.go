@@ -15,9 +15,9 @@ func (r *Run) SleepUntil(ctx context.Context, t time.Time) error { return r.inne
 // context of the others, and waits until they have returned. When the handler of a durable run is called again, the same
 // branch wins. A select statement cannot promise that, because Go's scheduler is not recorded.
 //
-//	var offer Offer
+//	var offer *distgear.Message
 //	won, err := r.First(ctx,
-//		func(ctx context.Context) error { return r.Signal(ctx, "offer", &offer) },
+//		func(ctx context.Context) (err error) { offer, err = r.Receive(ctx, "offer"); return err },
 //		func(ctx context.Context) error { return r.Sleep(ctx, time.Hour) },
 //	)
 //

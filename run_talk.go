@@ -45,7 +45,8 @@ type Message struct {
 // received once. When the handler is called again, it receives the same messages in the same order, provided
 // that no two of its goroutines wait for the same name.
 //
-// The run must be durable, and may be suspended as in [Run.Sleep].
+// The run must be durable, and may be suspended as in [Run.Sleep]. A timeout of ctx restarts if the run is
+// suspended before it first uses ctx. To limit the wait, prefer [Run.ReceiveWithin].
 func (r *Run) Receive(ctx context.Context, names ...string) (*Message, error) {
 	return r.receive(ctx, runs.SignalQuery{Names: names, Replies: true})
 }

@@ -7,14 +7,22 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// SearchRuns is [Node.Runs] for the runs that match a query:
+// SearchRuns returns an iterator over the runs that match a query. The zero query matches all runs.
 //
 //	q := record.Query{Labels: map[string]string{"customer": "ann"}, States: []record.RunState{record.Failed}}
 //	for rec, err := range n.SearchRuns(ctx, q) {
 //
-// The hub selects the runs, page by page as the loop goes on. A search that ends without an error has yielded
-// each matching run once, but may miss a run that has changed meanwhile, or that is past its time and kept only for
-// its parent or a fork. For an invalid query it yields [ErrInvalid].
+// It searches the runs that live nodes remember and the durable runs that the hub knows, and yields them newest
+// first, without their plans. A durable run that had to wait for its start is sorted by the time of its raise. Runs
+// that ended before the latest 10,000 come last, sorted by their end.
+//
+// The hub selects the runs page by page as the loop advances. A search that ends without an error has yielded each
+// matching run once, with two exceptions. It may miss a run that changes during the search, for example one that is
+// retried, undone or forked. It may also miss an expired run that is kept only for its parent or a fork.
+//
+// For an invalid query, the iterator yields [ErrInvalid]. If the hub or a live node does not respond within 5s, it
+// yields the runs of the others, and then [ErrNoNode]. If n has left, it yields the runs that n itself remembers, and
+// then [ErrLeft].
 func (n *Node) SearchRuns(ctx context.Context, q record.Query) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		for rec, err := range n.finder().List(ctx, q) {

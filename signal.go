@@ -22,7 +22,7 @@ import (
 var ErrNoReply = durable.ErrNoReply
 
 // A Signal is a message to a durable run. [Node.TellRun] and [Node.AskRun] send it, and the handler takes it
-// with [Run.Receive] or [Run.Signal].
+// with [Run.Receive].
 //
 // Together with [ID], a Signal is also an option of [Event.Raise], which then raises the run or signals it:
 //
@@ -100,8 +100,11 @@ func (o *raiseOptions) checkSignal() error {
 	return nil
 }
 
-// TellRun sends a signal to a durable run, as [Node.SignalRun] does. After [ErrUnknown], a signal with an ID
-// can safely be sent again.
+// TellRun sends a signal to a durable run. The run keeps the signal until its handler takes it with [Run.Receive].
+// If the run ends before that, its record lists the signal as Untaken, and the node that ended the run logs a warning.
+//
+// A nil error means that the signal is stored, and [ErrUnknown] that it may be. After ErrUnknown, a signal with an
+// ID can safely be sent again. If the run has ended, the error is [ErrInvalid].
 func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
 	m, err := s.message()
 	if err != nil {
@@ -126,8 +129,8 @@ func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
 // The hub keeps a reply for [Event.Retain].
 //
 // The error is a [*RemoteError] if the handler has called [Message.Fail]. It is [ErrNoReply] if the run has ended
-// or continued without a reply, or has taken the signal with [Run.Signal]. If ctx ends first, the error is
-// [ErrUnknown], and the run keeps the signal. Other errors are those of [Node.SignalRun].
+// or continued without a reply. If ctx ends first, the error is [ErrUnknown], and the run keeps the signal. Other
+// errors are those of [Node.TellRun].
 func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any) error {
 	m, err := s.message()
 	if reply != nil { // before the signal has an effect

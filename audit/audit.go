@@ -10,7 +10,7 @@
 // context names one, the operator. The latest 32 records are kept for as long as the run is known.
 //
 // The methods CancelRun, TerminateRun, AdoptRun, ForkRun and ResolveUndo of distgear.Node are
-// always recorded. SignalRun and ApproveRun, which programs call often, are recorded only if the
+// always recorded. TellRun and ApproveRun, which programs call often, are recorded only if the
 // context names an operator. The records are the entries of kind record.Operated in the Journal
 // that FindRun returns, and "distgear runs show" prints them.
 //

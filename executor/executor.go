@@ -16,8 +16,8 @@
 // the load. Workers may come and go at any time.
 //
 // A worker runs an action as [distgear.Action.Call] does: Timeout, Heartbeat, Retries, Backoff, Idempotent, Permanent,
-// Clean, RetryAfter and panics mean the same. [distgear.KeyOf] returns the task's ID in every
-// attempt. Action.Queue does not apply; use [Deadline] instead. If the action of a worker sets a longer
+// Clean, RetryAfter and panics mean the same. [distgear.IdempotencyKey] returns the task's ID in every
+// attempt. Action.QueueTimeout does not apply; use [Deadline] instead. If the action of a worker sets a longer
 // Timeout than a durable task was submitted with, the longer one counts.
 //
 // # Guarantees
@@ -430,6 +430,9 @@ func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, erro
 // Progress reports to the submitter that the task running with ctx has completed done of total
 // units of work; see [Future.Progress]. It may be called often: at most five reports a second are sent, and
 // the last one always is. In any action it is a sign of life for [distgear.Action.Heartbeat].
+//
+// The next attempt does not receive these numbers. To save a position from which it can resume, use
+// [distgear.Progress].
 func Progress(ctx context.Context, done, total int64) {
 	if a := tasks.AttemptOf(ctx); a != nil {
 		a.Progress.SetCount(done, total)

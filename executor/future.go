@@ -11,7 +11,7 @@ import (
 )
 
 // TaskID identifies a task. It is the value of the [ID] option, or else a generated unique name.
-// [distgear.KeyOf] returns either kind, but [Find] does not know generated names.
+// [distgear.IdempotencyKey] returns either kind, but [Find] does not know generated names.
 type TaskID string
 
 // Future is a handle on the result of a task. It is safe for concurrent use.

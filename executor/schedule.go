@@ -60,7 +60,7 @@ func (v Overlap) set(o *options) {
 // Every replaces a schedule of the same name. A paused schedule stays paused. If when is unchanged,
 // the schedule makes up for the times that it has missed.
 //
-// The syntax of when is that of schedule.Every: a cron expression of five fields
+// The syntax of when is that of schedule.EveryWith: a cron expression of five fields
 // ("30 9 * * mon-fri"), @hourly, @daily, @weekly, @monthly, @yearly, or @every and a duration.
 // Times are in UTC unless a prefix such as "TZ=Europe/Vienna " names a zone. Package schedule
 // describes what happens when clocks change.
@@ -168,7 +168,7 @@ type ScheduleInfo struct {
 	Pending   time.Time `json:"pending,omitzero"`     // the time that waits for that task
 	Skipped   uint64    `json:"skipped,omitempty"`    // how many times got no task because the schedule was blocked
 
-	// Undeclared says that the workers have declared the schedule, and none that runs now does: see schedule.Every.
+	// Undeclared says that the workers have declared the schedule, and none that runs now does: see schedule.EveryWith.
 	Undeclared bool `json:"undeclared,omitempty"`
 }
 

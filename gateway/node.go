@@ -148,15 +148,15 @@ func (b nodeBackend) resolve(ctx context.Context, id record.RunID, step string, 
 }
 
 func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, value json.RawMessage, strict strictness) error {
-	if len(value) == 0 {
-		return b.node.SignalRun(ctx, id, name, nil)
+	var v any
+	if len(value) > 0 {
+		checked, err := b.checkSignal(ctx, id, name, value, strict)
+		if err != nil {
+			return err
+		}
+		v = checked
 	}
-
-	value, err := b.checkSignal(ctx, id, name, value, strict)
-	if err != nil {
-		return err
-	}
-	return b.node.SignalRun(ctx, id, name, value)
+	return b.node.SignalRun(ctx, id, name, v) //nolint:staticcheck // TellRun refuses long names, for which Run.Signal can wait
 }
 
 func (b nodeBackend) approve(ctx context.Context, id record.RunID, name string, a record.Approval) error {

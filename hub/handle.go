@@ -43,6 +43,9 @@ func (h *Hub) URL() string { return h.running.URL() }
 
 // Server returns the embedded NATS server, for nodes in this process. It returns nil if
 // [Config.URLs] was set.
+//
+// Deprecated: Server is for DistGear's own packages. Its result has an internal type, which may change
+// in any release. Connect nodes to [Hub.URL], or let a node host the hub with distgear.Config.Serve.
 func (h *Hub) Server() *broker.Server { return h.running.Server() }
 
 // Prefix returns the prefix of the NATS subjects of the hub's cluster.
@@ -72,4 +75,7 @@ func (h *Hub) Ready(ctx context.Context) error { return h.running.Ready(ctx) }
 
 // AuditUploads makes the hub call record before it passes a program to workers. It is for the gateway
 // in the hub's process, and replaces an earlier function.
+//
+// Deprecated: AuditUploads is for DistGear's own packages. Its parameter has an internal type, which may
+// change in any release.
 func (h *Hub) AuditUploads(record func(pool.Upload)) { h.running.AuditUploads(record) }

@@ -13,7 +13,7 @@
 // node and hub the event comes from. Without subscribers the events cost the cluster nothing.
 //
 // Use events to observe runs, not to trigger work: they are not kept for absent subscribers. To
-// learn what happened without a subscription, use [distgear.Node.Runs] and [distgear.Node.FindRun].
+// learn what happened without a subscription, use [distgear.Node.SearchRuns] and [distgear.Node.FindRun].
 //
 // # Failures
 //

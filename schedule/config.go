@@ -8,7 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// Config says how a schedule raises its runs. The zero value is what [Every] uses.
+// Config says how a schedule raises its runs. The zero value is ready to use.
 type Config struct {
 	Overlap Overlap // zero: runs may overlap
 	Missed  Missed  // zero: one run makes up for all missed times

@@ -1,7 +1,7 @@
 // Package schedule raises durable events periodically. The ledger raises them, so no node is a
 // leader, and the node that created a schedule need not stay.
 //
-//	err := schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", Backup, "all")
+//	err := schedule.EveryWith(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", Backup, "all", schedule.Config{})
 //	err = schedule.EveryWith(ctx, n, "sync", "@every 1m", Sync, "all", schedule.Config{Overlap: schedule.Skip})
 //	err = schedule.Pause(ctx, n, "nightly") // until Resume
 //	all, err := schedule.List(ctx, n)
@@ -65,13 +65,14 @@ const (
 	LeaveOut   Missed = "none" // no run for times that are more than a minute ago
 )
 
-// Every creates a schedule that raises the durable event e with the input in, and returns once the
+// EveryWith creates a schedule that raises the durable event e with the input in, and returns once the
 // schedule is stored. The name has at most 100 bytes, without slashes or spaces, and the encoded
-// input at most 64 KiB.
+// input at most 64 KiB. The zero [Config] selects the default policies.
 //
-// Every replaces a schedule of the same name. A paused schedule stays paused, and one whose
-// timetable is unchanged still catches up on missed times, so a program may call Every each time it
-// starts.
+// EveryWith replaces a schedule of the same name. A paused schedule stays paused, and one whose
+// timetable is unchanged still catches up on missed times, so a program may call EveryWith each time it
+// starts. The runs of the earlier schedule count for the new [Overlap] policy, and the count of skipped
+// times is kept. So is a time that waits for an earlier run, unless the new policy is [Skip].
 //
 // A schedule stays until it is removed. If the nodes that handle e have created it as they started, and
 // their successors do not, it is reported as [Info.Undeclared], in the log and by distgear doctor. A
@@ -92,18 +93,6 @@ const (
 //
 //	0 0 13 * fri     every 13th, and every Friday
 //	0 0 */2 * mon    Mondays that are odd days of the month
-func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, missed ...Missed) error {
-	var cfg Config
-	for _, cfg.Missed = range missed {
-		if _, err := cfg.parse(); err != nil {
-			break // EveryWith reports it
-		}
-	}
-	return EveryWith(ctx, n, name, when, e, in, cfg)
-}
-
-// EveryWith is [Every] with a [Config]. When it replaces a schedule, the runs of the earlier one count for the
-// new policy, and the count of skipped times stays. So does a time that waits, unless the new policy is [Skip].
 func EveryWith[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, cfg Config) error {
 	if !e.Durable {
 		return fmt.Errorf("%w: schedule %q: event %s is not durable", distgear.ErrInvalid, name, e.Name)
@@ -116,6 +105,19 @@ func EveryWith[In, Out any](ctx context.Context, n *distgear.Node, name, when st
 	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: codec.MarkUntyped(b, in, distgear.MaxPayload), Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
 	s.Overlap, s.Faults = cfg.parse()
 	return durable.ClientOf(n.Room()).SetSchedule(ctx, s)
+}
+
+// Every is [EveryWith] with a Config that sets only Missed.
+//
+// Deprecated: Use [EveryWith].
+func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, missed ...Missed) error {
+	var cfg Config
+	for _, cfg.Missed = range missed {
+		if _, err := cfg.parse(); err != nil {
+			break // EveryWith reports it
+		}
+	}
+	return EveryWith(ctx, n, name, when, e, in, cfg)
 }
 
 // Remove deletes a schedule, but not its runs. It returns [ErrNoSchedule] if there is none of that
@@ -161,7 +163,7 @@ type Info struct {
 	Pending   time.Time    `json:"pending,omitzero"`     // the time that waits for that run
 	Skipped   uint64       `json:"skipped,omitempty"`    // how many times got no run because the schedule was blocked
 
-	// Undeclared says that a program has declared the schedule, and none that runs now does: see [Every].
+	// Undeclared says that a program has declared the schedule, and none that runs now does: see [EveryWith].
 	Undeclared bool `json:"undeclared,omitempty"`
 }
 

@@ -24,21 +24,24 @@ const evalMemory = time.Hour
 //	_, err := executor.Submit(ctx, ex, live, 12) // need not wait for the future
 //
 // The worker writes the entry, so the task of a durable executor does not need its submitter any more. A
-// task that fails writes nothing. The new action has the name of a, and its Idempotent, Timeout, Heartbeat, Queue,
+// task that fails writes nothing. The new action has the name of a, and its Idempotent, Timeout, Heartbeat, QueueTimeout,
 // Retries and Backoff; it has no Undo.
 //
 // A task writes one entry even if it runs again because its worker was lost. For that, the map
 // "NAME/evaluated" remembers the task's ID and input for an hour, where NAME is that of the space. Another
 // task with the same ID and input writes nothing during that time.
 func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption) *distgear.Action[In, struct{}] {
-	live := &distgear.Action[In, struct{}]{Name: a.Name, Idempotent: a.Idempotent, Timeout: a.Timeout, Queue: a.Queue, Retries: a.Retries, Backoff: a.Backoff, Heartbeat: a.Heartbeat}
+	live := &distgear.Action[In, struct{}]{
+		Name: a.Name, Idempotent: a.Idempotent, Timeout: a.Timeout, Heartbeat: a.Heartbeat, Retries: a.Retries, Backoff: a.Backoff,
+		QueueTimeout: a.QueueTimeout, Queue: a.Queue, //nolint:staticcheck // a may have set the deprecated field
+	}
 	if a.Do == nil {
 		return live // which is refused as a is
 	}
 
 	evaluated := shared.NewMap[string, bool](s.node, s.Name()+"/evaluated")
 	live.Do = func(ctx context.Context, in In) (none struct{}, err error) {
-		marks := marksOf(a.Name, distgear.KeyOf(ctx), in)
+		marks := marksOf(a.Name, distgear.IdempotencyKey(ctx), in)
 		v, err := a.Do(ctx, in)
 		switch {
 		case err != nil:

@@ -158,20 +158,20 @@ func decide(ctx context.Context, n *distgear.Node, from io.Reader) error {
 
 // list prints the purchases that wait for a decision, the latest first.
 func list(ctx context.Context, n *distgear.Node) error {
-	for r, err := range n.Runs(ctx) {
+	waiting := record.Query{Events: []string{raised.Name}, States: []record.RunState{record.Waiting}}
+	for r, err := range n.SearchRuns(ctx, waiting) {
 		if err != nil {
 			return err
 		}
-		if r.Event == raised.Name && r.State == record.Waiting {
-			if r, err = n.FindRun(ctx, r.ID); err != nil { // with its input, which a list lacks
-				return err
-			}
-			var p purchase
-			if err := json.Unmarshal(r.Input, &p); err != nil {
-				return err
-			}
-			fmt.Println(r.ID, "waits until", r.Started.Add(p.Within).Format(time.DateTime))
+		if r, err = n.FindRun(ctx, r.ID); err != nil { // with its input, which a list lacks
+			return err
 		}
+
+		var p purchase
+		if err := json.Unmarshal(r.Input, &p); err != nil {
+			return err
+		}
+		fmt.Println(r.ID, "waits until", r.Started.Add(p.Within).Format(time.DateTime))
 	}
 	return nil
 }

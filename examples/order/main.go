@@ -17,7 +17,7 @@
 // # Why a crash does no harm
 //
 // Every attempt of a step uses the same name for its effect: the bank gets the step's key
-// (distgear.StepKeyOf) as Idempotency-Key, and files are named after the order. An undo
+// (distgear.StepIdempotencyKey) as Idempotency-Key, and files are named after the order. An undo
 // leaves a mark that stops a late attempt: the bank refuses a charge that arrives after its
 // refund. So the work of a killed process can be repeated (Idempotent) or undone. A master
 // keeps no state.

@@ -105,10 +105,10 @@ func (s *shop) pay() *distgear.Action[order, int] {
 	return &distgear.Action[order, int]{Name: "pay", Idempotent: true, Retries: 3,
 		Do: func(ctx context.Context, o order) (int, error) {
 			price := prices[o.Item]
-			return price, s.callBank(ctx, "/charges", distgear.StepKeyOf(ctx), map[string]int{"amount": price})
+			return price, s.callBank(ctx, "/charges", distgear.StepIdempotencyKey(ctx), map[string]int{"amount": price})
 		},
 		Undo: func(ctx context.Context, _ distgear.Did[order, int]) error {
-			return s.callBank(ctx, "/refunds", distgear.StepKeyOf(ctx), nil)
+			return s.callBank(ctx, "/refunds", distgear.StepIdempotencyKey(ctx), nil)
 		}}
 }
 

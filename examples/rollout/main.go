@@ -95,7 +95,7 @@ func handlersBefore() []distgear.Handler {
 
 // deliver is the part that both versions share.
 func deliver(ctx context.Context, r *distgear.Run, what string, checked bool) (string, error) {
-	if err := r.Signal(ctx, "paid", nil); err != nil {
+	if _, err := r.Receive(ctx, "paid"); err != nil {
 		return "", err
 	}
 

@@ -52,7 +52,7 @@ func TestRollout(t *testing.T) {
 	second := raise("o-2")
 
 	for f, want := range map[*distgear.Future[string]]string{first: "ship desk", second: "ship desk, checked"} {
-		if err := c.Here().SignalRun(t.Context(), f.ID(), "paid", nil); err != nil {
+		if err := c.Here().TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid"}); err != nil {
 			t.Fatal(err)
 		}
 		if out, err := f.Wait(t.Context()); err != nil || out != want {

@@ -31,7 +31,7 @@ func Example_timing() {
 	must(err)
 	fmt.Println(run.Wait(ctx))
 
-	err = schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", reindex, "all")
+	err = schedule.EveryWith(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", reindex, "all", schedule.Config{})
 	must(err)
 
 	err = schedule.EveryWith(ctx, n, "recent", "@every 5m", reindex, "recent", schedule.Config{

@@ -35,7 +35,7 @@
 // context. All steps run on one node.
 //
 // The package does not cover events as steps, owners that freeze and thaw, the loss of hubs, or
-// calls that use the node's own ledger (FindRun, SignalRun). For these, use geartest.StartCluster,
+// calls that use the node's own ledger (FindRun, TellRun). For these, use geartest.StartCluster,
 // which has processes to kill.
 //
 // # Failures
