@@ -5,7 +5,7 @@
 //	n, err := distgear.Join(ctx, distgear.Config{Tracer: tracing.New(provider)})
 //
 // The context of a handler contains its span, so the spans of other libraries become its children.
-// docs/reference/metrics.md lists the spans and their attributes.
+// docs/reference/hubs/traces.md lists the spans and their attributes.
 //
 // # Guarantees
 //

@@ -33,7 +33,7 @@ type Span interface {
 // An Operation is what a span stands for, and the first word of its name.
 type Operation string
 
-// The operations; docs/reference/metrics.md describes them.
+// The operations; docs/reference/hubs/traces.md describes them.
 const (
 	Raise   Operation = "raise"
 	Event   Operation = "event"

@@ -401,7 +401,7 @@ func TestFollow_FilesAreLost(t *testing.T) {
 	wantWord(t, restored, "kept")
 }
 
-// Deleted values leave the backup by the rule in docs/operating/backup.md, and the others stay.
+// Deleted values leave the backup by the rule in docs/reference/hubs/backups.md, and the others stay.
 func TestFollow_DeletedBytesExpire(t *testing.T) {
 	t.Parallel()
 	const retain, small, large = time.Second, "a small secret", "a large secret"

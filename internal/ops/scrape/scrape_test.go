@@ -281,7 +281,8 @@ func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 
 	selector, matcher := regexp.MustCompile(`\b((?:distgear|go|process)_\w+)(\{.*?\})?`), regexp.MustCompile(`(\w+)!?(="\w+")`)
 	for _, path := range []string{
-		"docs/reference/metrics.md", "docs/reference/hubs.md", "docs/operating/monitoring.md", "docs/operating/troubleshooting.md",
+		"docs/reference/metrics.md", "docs/operating/monitoring.md", "docs/operating/troubleshooting.md",
+		"docs/reference/hubs/connections.md", "docs/reference/hubs/troubleshooting.md",
 		"deploy/grafana/dashboard.json", "deploy/prometheus/alerts.yml",
 	} {
 		for _, m := range selector.FindAllStringSubmatch(read(path), -1) {
