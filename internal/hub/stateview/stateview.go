@@ -1,5 +1,5 @@
 // Package stateview describes the state of a server's copies for operators, without any build of the server. Package
-// storedform decodes the values and derives the identities of keys; docs/reference/stored-types.md describes the results.
+// storedform decodes the values and derives the identities of keys; docs/reference/copies/inspecting.md describes the results.
 //
 //	value, err := stateview.Show(inspection, status.StateRequest{Path: "srv.carts[anna]", Limit: 100})
 //	locks, err := stateview.Locks(inspection, 20)
