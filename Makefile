@@ -89,9 +89,10 @@ fuzz:
 api:
 	go test ./internal/test/deps -run TestAPI -count=1 -rewrite
 
-# Rewrites the pages that are made of the program: docs/reference/commands.md, docs/reference/http.md and docs/internals/packages.md.
+# Rewrites the generated pages: those on commands, configuration and HTTP in docs/reference, and docs/internals/packages.md.
 pages:
 	go test ./internal/test/deps -run TestPackagesPage -count=1 -rewrite
+	go test ./internal/config/settings -run TestReference -count=1 -rewrite
 	go test ./internal/ops/cli -run TestReference -count=1 -rewrite
 	go test ./gateway -run TestReference -count=1 -rewrite
 

@@ -19,40 +19,52 @@ import (
 
 // readConfigFile reads the settings in a YAML file. A file that is missing, is empty or has only
 // comments sets nothing.
-func readConfigFile(name string) (*rawSettings, error) {
+func readConfigFile(name string) *source {
 	data, err := os.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
-		return &rawSettings{}, nil
+		return &source{}
 	}
 	if err != nil {
-		return nil, err
+		return &source{faults: []fault{{err: err}}}
 	}
 
-	lines, err := CleanYAML(data)
+	mapping, err := parseMapping(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return &source{faults: []fault{{err: fmt.Errorf("%s: %w", name, err)}}}
 	}
-	if !slices.ContainsFunc(lines, hasContent) {
-		return &rawSettings{}, nil
+	return readSettings(name, mapping)
+}
+
+// parseMapping returns the keys and values at the top level of a file, alternately.
+func parseMapping(data []byte) ([]*yaml.Node, error) {
+	lines, err := CleanYAML(data)
+	if err != nil || !slices.ContainsFunc(lines, hasContent) {
+		return nil, err
 	}
 
 	var doc yaml.Node
 	if err := yaml.Load([]byte(strings.Join(lines, "\n")), &doc); err != nil {
 		if hint := findMalformedLine(lines); hint != nil {
-			return nil, fmt.Errorf("%s: %w", name, hint)
+			return nil, hint
 		}
-		fault := seal.HideKeys(strings.TrimPrefix(err.Error(), "yaml: "))
-		if strings.Contains(fault, "cannot start any token") {
-			fault += ": put the value in quotes"
+		problem := seal.HideKeys(strings.TrimPrefix(err.Error(), "yaml: "))
+		if strings.Contains(problem, "cannot start any token") {
+			problem += ": put the value in quotes"
 		}
-		return nil, fmt.Errorf("%s: %s", name, fault)
+		return nil, errors.New(problem)
 	}
 
-	f, faults := readSettings(&doc, lines)
-	for i, err := range faults {
-		faults[i] = fmt.Errorf("%s: %w", name, err)
+	root := &doc
+	if doc.Kind == yaml.DocumentNode && len(doc.Content) > 0 {
+		root = doc.Content[0]
 	}
-	return f, errors.Join(faults...)
+	if root.Kind != yaml.MappingNode {
+		if hint := findMalformedLine(lines); hint != nil {
+			return nil, hint
+		}
+		return nil, fmt.Errorf("line %d: want settings, such as `hub: nats://host:4222`", max(root.Line, 1))
+	}
+	return root.Content, nil
 }
 
 // decodeText decodes a file as editors save it: UTF-8 or UTF-16, with or without a byte-order mark.
@@ -103,7 +115,7 @@ func normalizeLines(lines []string) error {
 			line = before
 		}
 		if strings.Contains(line[:len(line)-len(strings.TrimLeft(line, " \t"))], "\t") {
-			return fmt.Errorf("line %d: there is a tab before %q: replace it by spaces", i+1, seal.HideKeys(strings.TrimSpace(line)))
+			return fmt.Errorf("line %d: there is a tab before %q: replace it with spaces", i+1, seal.HideKeys(strings.TrimSpace(line)))
 		}
 		lines[i] = tabAfterKey.ReplaceAllString(line, "$1 ")
 	}
@@ -121,89 +133,84 @@ var settingStart = regexp.MustCompile(`^["']?[\pL\d_-]+["']?\s*:(\s|$)`)
 func findMalformedLine(lines []string) error {
 	for i, line := range lines {
 		if hasContent(line) && !strings.ContainsAny(line[:1], " {}[],-%") && !settingStart.MatchString(line) {
-			return fmt.Errorf("line %d: %q: want a setting, a colon and a blank, such as `hub: nats://host:4222`", i+1, seal.HideKeys(line))
+			return fmt.Errorf("line %d: %q: want a setting, a colon and a space, such as `hub: nats://host:4222`", i+1, seal.HideKeys(line))
 		}
 	}
 	return nil
 }
 
-// readSettings extracts the settings from a YAML document, and returns all of its problems.
-func readSettings(doc *yaml.Node, lines []string) (*rawSettings, []error) {
-	f := &rawSettings{}
-	root := doc
-	if doc.Kind == yaml.DocumentNode && len(doc.Content) > 0 {
-		root = doc.Content[0]
-	}
-	if root.Kind != yaml.MappingNode {
-		if hint := findMalformedLine(lines); hint != nil {
-			return f, []error{hint}
-		}
-		return f, []error{fmt.Errorf("line %d: want settings, such as `hub: nats://host:4222`", max(root.Line, 1))}
+// readSettings parses the keys and values of a file, and records all of their problems.
+func readSettings(file string, mapping []*yaml.Node) *source {
+	src := &source{}
+	refuse := func(line int, format string, args ...any) {
+		src.faults = append(src.faults, fault{err: fmt.Errorf("%s: line %d: %s", file, line, fmt.Sprintf(format, args...))})
 	}
 
-	var faults []error
-	first := map[string]int{} // line of each key
-	for i := 0; i+1 < len(root.Content); i += 2 {
-		key, value := root.Content[i], root.Content[i+1]
-		fault := func(format string, args ...any) {
-			faults = append(faults, fmt.Errorf("line %d: "+format, append([]any{key.Line}, args...)...))
-		}
-
+	seen := map[*Setting]*yaml.Node{} // the key that set it
+	hasUnknownKey := false
+	for pair := range slices.Chunk(mapping, 2) {
+		key, value := pair[0], pair[1]
 		name := strings.ToLower(key.Value)
-		if name == "c_anywhere" { // as in its variable, and like the keys of a node
-			name = "c-anywhere"
-		}
-		if before := first[name]; before > 0 {
-			fault("%s is set in line %d already", name, before)
-			continue
-		}
-		first[name] = key.Line
+		setting := settingOfKey(name)
 
-		if value.Kind == yaml.AliasNode {
-			value = value.Alias
-		}
-		var err error
-		switch to := f.stringField(name); {
-		case name == "labels":
-			f.Labels, err = readLabels(value)
-		case name == "home":
-			f.Home, err = readList(value)
-		case name == "spread":
-			f.Spread, err = readList(value)
-		case name == "repeat":
-			f.Repeat, err = readList(value)
-			err = errors.Join(err, CheckRepeat(f.Repeat))
-		case name == "survive":
-			err = f.Survive.read(value)
-		case name == "paged":
-			f.Paged, err = readList(value)
-		case name == "local":
-			var folders string
-			folders, err = readValue(value, true)
-			f.Local = SplitFolders(folders)
-		case slices.Contains(KeysOfMachines, name):
-			err = f.Machines.read(name, value)
-		case slices.Contains(keysOfCopies, name):
-			err = f.Copies.read(name, value)
-		case to == nil:
-			hint := suggestSetting(name, fileKeys)
+		switch earlier := seen[setting]; {
+		case setting == nil:
+			hint := suggestSetting(name, keysOf(All()))
 			if hint != "" {
-				hint = "; is " + hint + " meant?"
+				hint = "; did you mean " + hint + "?"
 			}
-			fault("field %s is none of %s%s", seal.HideKeys(key.Value), strings.Join(fileKeys, ", "), hint)
-			continue
+			refuse(key.Line, "unknown key %s%s", seal.HideKeys(key.Value), hint)
+			hasUnknownKey = true
+		case earlier != nil && strings.EqualFold(earlier.Value, name):
+			refuse(key.Line, "%s is already set in line %d", name, earlier.Line)
+		case earlier != nil:
+			refuse(key.Line, "%s and %s in line %d are two spellings of one key: keep only %s", name, earlier.Value, earlier.Line, setting.Key)
 		default:
-			*to, err = readValue(value, name == "hub" || name == "peers" || name == "encryption_keys")
-		}
-		if err != nil {
-			fault("%s: %w", name, err)
+			seen[setting] = key
+			if value.Kind == yaml.AliasNode {
+				value = value.Alias
+			}
+			where := fmt.Sprintf("%s: line %d: %s", file, key.Line, name)
+			src.add(setting, where, func(s *Settings) error { return setting.value.setNode(s, value) })
 		}
 	}
 
-	if err := f.Copies.checkUpgrade(); err != nil {
-		faults = append(faults, fmt.Errorf("line %d: %w", first["renamed"], err))
+	if key, err := src.values.Copies.checkUpgrade(); err != nil {
+		refuse(seen[Named(key)].Line, "%v", err)
 	}
-	return f, faults
+	if hasUnknownKey {
+		src.faults = append(src.faults, fault{err: errors.New(describeKeys())})
+	}
+	return src
+}
+
+// settingOfKey returns the setting that has the given key or alias, or nil.
+func settingOfKey(key string) *Setting {
+	for _, s := range All() {
+		if key != "" && (key == s.Key || key == s.KeyAlias) {
+			return s
+		}
+	}
+	return nil
+}
+
+// keysOf returns the keys of some settings that a user should write.
+func keysOf(settings []*Setting) (keys []string) {
+	for _, s := range settings {
+		if s.Key != "" && !s.Deprecated {
+			keys = append(keys, s.Key)
+		}
+	}
+	return keys
+}
+
+// describeKeys lists all keys, with a line for each product.
+func describeKeys() string {
+	lines := []string{"the known keys are:"}
+	for _, product := range []Product{Nodes, Programs, Servers} {
+		lines = append(lines, fmt.Sprintf("  for %s: %s", product, strings.Join(keysOf(All(product)), ", ")))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // readValue returns a scalar as it is written. If list is set, it also accepts a sequence of
@@ -228,12 +235,6 @@ func readValue(n *yaml.Node, list bool) (string, error) {
 	return strings.Join(all, ","), nil
 }
 
-// readList reads names from a sequence, or from one string that SplitList splits.
-func readList(n *yaml.Node) ([]string, error) {
-	s, err := readValue(n, true)
-	return SplitList(s), err
-}
-
 // readLabels reads labels from a mapping, a string in the format of DISTGEAR_LABELS, or a list of
 // such strings.
 func readLabels(n *yaml.Node) (map[string]string, error) {
@@ -249,7 +250,7 @@ func readLabels(n *yaml.Node) (map[string]string, error) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key := n.Content[i].Value
 		if _, twice := labels[key]; twice {
-			return nil, fmt.Errorf("label %q is there twice", key)
+			return nil, fmt.Errorf("label %q appears twice", key)
 		}
 		v, err := readValue(n.Content[i+1], false)
 		if err != nil {

@@ -36,7 +36,14 @@ type Copies struct {
 	Empty []string // the fields whose nil maps are made empty
 }
 
-var keysOfCopies = []string{"roots", "own", "shared", "join", "unlocked", "active", "shutdown", "settings", "inherit", "accept", "hidden", "shown", "statistics", "dropped", "added", "empty", "renamed"}
+// The kinds of the settings of copies.
+var (
+	active      = kind[string]{name: "word", parse: parseActive}
+	storedNames = listOf(parseStoredNames)
+	inherited   = listOf(parseInherited)
+	renamings   = kind[[]string]{name: "list", parse: parseRenamings, decode: readRenamings}
+	lease       = kind[time.Duration]{name: "duration", parse: parseLease, lazy: true}
+)
 
 // AreMeant reports whether the program is to run as copies. With one active copy it needs no roots: a chat may keep
 // nothing but its connections.
@@ -47,64 +54,11 @@ func (c Copies) HiddenInSource() []string {
 	return slices.DeleteFunc(slices.Clone(c.Hidden), func(name string) bool { return slices.Contains(c.Dropped, name) })
 }
 
-// read sets one of keysOfCopies.
-func (c *Copies) read(key string, value *yaml.Node) error {
-	if key == "renamed" {
-		value = flattenPairs(value)
+func parseActive(text string) (string, error) {
+	if strings.TrimSpace(text) == "1" {
+		return "one", nil
 	}
-	text, err := readValue(value, !slices.Contains([]string{"join", "unlocked", "active", "shutdown"}, key))
-	if err != nil {
-		return err
-	}
-
-	switch text = strings.TrimSpace(text); key {
-	case "roots":
-		c.Roots = SplitList(text)
-	case "own":
-		c.Own = SplitList(text)
-	case "shared":
-		c.Shared = SplitList(text)
-	case "hidden":
-		c.Hidden, err = parseStoredNames(text)
-	case "shown":
-		c.Shown, err = parseStoredNames(text)
-	case "dropped":
-		c.Dropped, err = parseStoredNames(text)
-	case "added":
-		c.Added, err = parseStoredNames(text)
-	case "empty":
-		c.Empty, err = parseStoredNames(text)
-	case "renamed":
-		c.Renamed, err = parseRenamings(text)
-	case "join":
-		c.Join = text
-	case "settings":
-		c.Settings = SplitList(text)
-	case "statistics":
-		c.Statistics, err = parseStoredNames(text)
-	case "inherit":
-		c.Inherit, err = parseInherited(text)
-	case "accept":
-		c.Accept = SplitList(text)
-	case "active":
-		if text == "1" {
-			text = "one"
-		}
-		c.Active, err = parseChoice(text, "one", "all")
-	case "shutdown":
-		c.Shutdown, err = parseChoice(text, "own", "shared")
-	default:
-		c.Unlocked, err = parseChoice(text, "allow")
-	}
-	return err
-}
-
-// parseChoice returns one of some words in lower case, or "" for an empty text.
-func parseChoice(text string, words ...string) (string, error) {
-	if word := strings.ToLower(text); word == "" || slices.Contains(words, word) {
-		return word, nil
-	}
-	return "", fmt.Errorf("want %s, not %.40q", strings.Join(words, " or "), text)
+	return parseChoice(text, "one", "all")
 }
 
 // parseInherited returns the entries of inherit, each in the form that inherit.Entry.String gives it.
@@ -114,6 +68,15 @@ func parseInherited(text string) (texts []string, err error) {
 		texts = append(texts, entry.String())
 	}
 	return texts, err
+}
+
+// readRenamings reads the entries of renamed from a text, a list or a mapping.
+func readRenamings(n *yaml.Node) ([]string, error) {
+	text, err := readValue(flattenPairs(n), true)
+	if err != nil {
+		return nil, err
+	}
+	return parseRenamings(strings.TrimSpace(text))
 }
 
 // flattenPairs turns a mapping, or a list with mappings, into a list of texts "key=value".
@@ -147,7 +110,7 @@ var (
 
 func checkStoredName(name string) error {
 	if !storedName.MatchString(name) {
-		return fmt.Errorf("%.100q is no full name of a type, field, root or function: want one such as main.Cart or main.Cart.sum", name)
+		return fmt.Errorf("%.100q is not the full name of a type, field, root or function: want one such as main.Cart or main.Cart.sum", name)
 	}
 	return nil
 }
@@ -195,19 +158,19 @@ func parseRenamings(text string) (entries []string, err error) {
 	return entries, nil
 }
 
-// checkUpgrade refuses keys that contradict each other.
-func (c *Copies) checkUpgrade() error {
+// checkUpgrade refuses keys that contradict each other. It also returns one of those keys.
+func (c *Copies) checkUpgrade() (key string, err error) {
 	for _, name := range c.Shown {
 		if slices.Contains(c.Hidden, name) {
-			return fmt.Errorf("%s is both hidden and shown: remove one of the two", name)
+			return "shown", fmt.Errorf("%s is both hidden and shown: remove one of the two", name)
 		}
 	}
 	for _, entry := range c.Renamed {
 		if from, _, _ := strings.Cut(entry, "="); slices.Contains(c.Dropped, from) {
-			return fmt.Errorf("%s is both renamed and dropped: remove one of the two", from)
+			return "renamed", fmt.Errorf("%s is both renamed and dropped: remove one of the two", from)
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // The limits of a lease. A hub waits a day at most, and a copy must never count on more than its hub grants.
@@ -216,16 +179,10 @@ const (
 	longestLease  = time.Hour
 )
 
-// mergeLease sets a lease that is still zero from the text of a setting.
-func (s *Settings) mergeLease(text, from string) (err error) {
-	if s.Lease != 0 || strings.TrimSpace(text) == "" {
-		return nil
+func parseLease(text string) (time.Duration, error) {
+	d, err := durations.Parse(text)
+	if err == nil && (d < shortestLease || d > longestLease) {
+		err = fmt.Errorf("want %v to %v, not %v", shortestLease, longestLease, d)
 	}
-	if s.Lease, err = durations.Parse(text); err != nil {
-		return fmt.Errorf("lease in %s: %w", from, err)
-	}
-	if s.Lease < shortestLease || s.Lease > longestLease {
-		return fmt.Errorf("lease in %s is %v: want %v to %v", from, s.Lease, shortestLease, longestLease)
-	}
-	return nil
+	return d, err
 }

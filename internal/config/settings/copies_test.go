@@ -61,19 +61,20 @@ func TestFill_Inherit(t *testing.T) {
 
 func TestFill_FaultsOfCopies(t *testing.T) {
 	for text, want := range map[string]string{
-		"dropped: coupon":                         `line 1: dropped: "coupon" is no full name`,
-		"dropped: main.Cart.*":                    "is no full name",
-		"added: main.A=main.B":                    "is no full name",
-		"empty: pages":                            "is no full name",
+		"dropped: coupon":                         `line 1: dropped: "coupon" is not the full name`,
+		"dropped: main.Cart.*":                    "is not the full name",
+		"added: main.A=main.B":                    "is not the full name",
+		"empty: pages":                            "is not the full name",
 		"added: {main.A: x}":                      "line 1: added",
 		"renamed: main.A main.B":                  "want the old name",
 		"renamed: main.A=":                        "want the old name",
 		"renamed: {main.A: {x: y}}":               "want the old name",
 		"renamed: main.A=main.B=main.C":           "want the old name",
-		"renamed: main.A.x=y":                     `"y" is no full name`,
+		"renamed: main.A.x=y":                     `"y" is not the full name`,
 		"renamed: main.A=main.A":                  "to itself",
 		"renamed: main.A=main.B, main.A=main.C":   "two new names",
 		"dropped: main.A\nrenamed: main.A=main.B": "line 2: main.A is both renamed and dropped",
+		"hidden: main.A\nshown: main.A":           "line 2: main.A is both hidden and shown",
 		"inherit: leave":                          "line 1: inherit: \"leave\": want KIND",
 		"inherit: defer a b in main.f":            "want KIND",
 		"inherit: run leave in main.f":            "the first word must be",
@@ -83,7 +84,7 @@ func TestFill_FaultsOfCopies(t *testing.T) {
 		"inherit: go run in serve":                "with its package",
 		"lease: 1ms":                              "want 200ms to",
 		"lease: 48h":                              "want 200ms to",
-		"lease: soon":                             "lease in",
+		"lease: soon":                             "line 1: lease: ",
 		"state: [a, b]":                           "want one value",
 	} {
 		if err := new(Settings).Fill(write(t, text)); err == nil || !strings.Contains(err.Error(), want) {

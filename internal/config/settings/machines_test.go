@@ -19,13 +19,13 @@ func TestMachines(t *testing.T) {
 		{"commands: cwebp -q 80", "", `line 1: commands: "-q" names no program`},
 		{"commands: true", "", `"true" names no program`},
 		{"commands: {cwebp: yes}", "", "want one value"},
-		{"common: on", "", `"on" names no folder`},
+		{"common: on", "", `"on" names no directory`},
 		{"", "C_ANYWHERE=all", `DISTGEAR_C_ANYWHERE: "all" names no package`},
 		{"c-anywhere: C.encode", "", `"C.encode" names no package`},
-		{"c-anywhere: a\nc_anywhere: b", "", "is set in line 1 already"},
-		{"command: xz", "", "is commands meant?"},
-		{"common: /data/*", "", "common has \"/data/*\", which is taken as the name of one folder"},
-		{"common: /data/in\nlocal: /data", "", "lies in the local folder /data"},
+		{"c-anywhere: a\nc_anywhere: b", "", "line 2: c_anywhere and c-anywhere in line 1 are two spellings of one key: keep only c_anywhere"},
+		{"command: xz", "", "did you mean commands?"},
+		{"common: /data/*", "", "common lists \"/data/*\", which is treated as the name of one directory"},
+		{"common: /data/in\nlocal: /data", "", "is inside the local directory /data"},
 	} {
 		t.Run(test.file+test.variable, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "distgear.yaml")

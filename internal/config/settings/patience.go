@@ -22,22 +22,19 @@ func (s *Settings) EffectivePatience(built *time.Duration) time.Duration {
 	return DefaultPatience
 }
 
-// mergePatience sets a patience that is not set yet from the text of a setting.
-func (s *Settings) mergePatience(text, from string) error {
-	switch text = strings.TrimSpace(text); {
-	case s.Patience != nil || text == "":
-		return nil
-	case strings.EqualFold(text, "off"):
+var patience = kind[*time.Duration]{name: "duration", parse: parsePatience, lazy: true}
+
+func parsePatience(text string) (*time.Duration, error) {
+	if text = strings.TrimSpace(text); strings.EqualFold(text, "off") {
 		text = "0"
 	}
 
-	patience, err := durations.Parse(text)
+	d, err := durations.Parse(text)
 	if err != nil {
-		return fmt.Errorf("patience in %s: %w", from, err)
+		return nil, err
 	}
-	if patience < 0 || patience > durations.Max32 {
-		return fmt.Errorf("patience in %s is %v: want 0 to 49 days", from, patience)
+	if d < 0 || d > durations.Max32 {
+		return nil, fmt.Errorf("want 0 to 49 days, not %v", d)
 	}
-	s.Patience = &patience
-	return nil
+	return &d, nil
 }

@@ -17,7 +17,7 @@ func TestFill_Patience(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"patience: -1s", "patience: long", "patience: 9999h"} {
-		if err := new(Settings).Fill(write(t, text)); err == nil || !strings.Contains(err.Error(), "patience in") {
+		if err := new(Settings).Fill(write(t, text)); err == nil || !strings.Contains(err.Error(), "line 1: patience: ") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -82,28 +81,28 @@ func TestFill_Paging(t *testing.T) {
 
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
-		{"DISTGEAR_MEMORY_BUDGET", "much", "", `memory_budget in environment: "much" is not a size`},
-		{"DISTGEAR_MAP_MEMORY", "much", "", `map_memory in environment: "much" is not a size`},
-		{"DISTGEAR_RETAIN_BYTES", "much", "", `retain_bytes in environment: "much" is not a size`},
-		{"DISTGEAR_TTL", "soon", "", `ttl in environment: "soon" is not a duration`},
+		{"DISTGEAR_MEMORY_BUDGET", "much", "", `DISTGEAR_MEMORY_BUDGET: "much" is not a size`},
+		{"DISTGEAR_MAP_MEMORY", "much", "", `DISTGEAR_MAP_MEMORY: "much" is not a size`},
+		{"DISTGEAR_RETAIN_BYTES", "much", "", `DISTGEAR_RETAIN_BYTES: "much" is not a size`},
+		{"DISTGEAR_TTL", "soon", "", `DISTGEAR_TTL: "soon" is not a duration`},
 		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
 		{"DISTGEAR_LABELS", "a=1, a=2", "", "twice"},
-		{"", "", "hub: x\nhubb: y\n", "line 2: field hubb is none of cluster, name, hub, serve"},
-		{"", "", "spreads: all\n", "is spread meant?"},
+		{"", "", "hub: x\nhubb: y\n", "line 2: unknown key hubb"},
+		{"", "", "spreads: all\n", "did you mean spread?"},
 		{"", "", "home:\n- main.go: 31\n", "line 1: home: want a list of values"},
-		{"", "", "hbu: x\n", "is hub meant?"},
-		{"", "", "hub: x\nttl: 1s\nHub: y\n", "line 3: hub is set in line 1 already"},
+		{"", "", "hbu: x\n", "did you mean hub?"},
+		{"", "", "hub: x\nttl: 1s\nHub: y\n", "line 3: hub is already set in line 1"},
 		{"", "", "hub: [1,2\n", "distgear.yaml"},
-		{"", "", "ttl: soon\n", "ttl in "},
-		{"", "", "hub:nats://a:4222\n", "line 1: \"hub:nats://a:4222\": want a setting, a colon and a blank"},
+		{"", "", "ttl: soon\n", "line 1: ttl: "},
+		{"", "", "hub:nats://a:4222\n", "line 1: \"hub:nats://a:4222\": want a setting, a colon and a space"},
 		{"", "", "cluster: a\nhub=nats://a:4222\n", "line 2: \"hub=nats://a:4222\": want a setting"},
-		{"", "", "labels:\n\tzone: a\n", `line 2: there is a tab before "zone: a": replace it by spaces`},
+		{"", "", "labels:\n\tzone: a\n", `line 2: there is a tab before "zone: a": replace it with spaces`},
 		{"", "", "# ok\nname: b\xfcro\n", "line 2: "},
 		{"", "", "name: b\xfcro\n", "is not in UTF-8: save the file in that encoding"},
 		{"", "", "hub: {a: b}\n", "line 1: hub: want one value"},
 		{"", "", "- hub\n", "line 1: want settings"},
 		{"", "", "token: @x\n", "quotes"},
-		{"", "", "x: 1\ny: 2\n", "line 2: field y"}, // all at once
+		{"", "", "x: 1\ny: 2\n", "line 2: unknown key y"}, // all at once
 	} {
 		t.Run(c.want, func(t *testing.T) {
 			if c.env != "" {
@@ -193,10 +192,10 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
 		{s: Settings{Serve: own}, env: "DISTGEAR_MEMORY_BUDGET", value: "1G", want: "MemoryBudget or MapMemory has no effect"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_MAP_MEMORY", value: "1G", want: "MapMemory has no effect"},
-		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: is DISTGEAR_HUB meant?"},
-		{env: "distgear_hub", value: hub, want: "is DISTGEAR_HUB meant?"},
-		{env: "DISTGEAR_PAGE", value: "main.m", want: "is DISTGEAR_PAGED meant?"},
-		{env: "DISTGEAR_MEMROY", value: "1G", want: "is DISTGEAR_MEMORY meant?"},
+		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: did you mean DISTGEAR_HUB?"},
+		{env: "distgear_hub", value: hub, want: "did you mean DISTGEAR_HUB?"},
+		{env: "DISTGEAR_PAGE", value: "main.m", want: "did you mean DISTGEAR_PAGED?"},
+		{env: "DISTGEAR_MEMROY", value: "1G", want: "did you mean DISTGEAR_MEMORY?"},
 		{env: "DISTGEAR_PAGE_DIR", value: "/data"},
 		{env: "DISTGEAR_SERVICE_HOST", value: "10.0.0.1"}, // of Kubernetes, for a service called distgear
 		{ymlToo: true, want: "distgear.yml is not read"},
@@ -229,31 +228,4 @@ func write(t *testing.T, text string) string {
 		t.Fatal(err)
 	}
 	return file
-}
-
-// docs/reference/configuration.md has a row for each setting, and its distgear.yaml is one.
-func TestPage(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/reference/configuration.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page := string(text)
-
-	rows := regexp.MustCompile("(?m)^\\| `([A-Za-z]+)` \\| `DISTGEAR_([A-Z_]+)` \\| `([a-z_]+)` \\|").FindAllStringSubmatch(page, -1)
-	var got []string
-	for _, row := range rows {
-		if got = append(got, row[3]); !strings.EqualFold(row[1], strings.ReplaceAll(row[3], "_", "")) || !strings.EqualFold(row[2], row[3]) {
-			t.Errorf("a row of several settings: %q", row[0])
-		}
-	}
-	if !slices.Equal(got, settingNames) {
-		t.Errorf("the page has rows for %v, and the settings are %v", got, settingNames)
-	}
-
-	_, example, _ := strings.Cut(page, "```yaml\n")
-	example, _, _ = strings.Cut(example, "```")
-	var s Settings
-	if err := s.Fill(write(t, example)); err != nil || s.Cluster != "production" || s.Labels["ssd"] != "yes" || len(s.Warnings) > 0 {
-		t.Errorf("its distgear.yaml: %+v, %v", s, err)
-	}
 }

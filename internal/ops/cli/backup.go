@@ -19,10 +19,10 @@ import (
 
 // backupCmd returns the command "backup". It connects to the hub itself, not to a gateway.
 func (a *app) backupCmd() *cobra.Command {
-	var urls, clusterName string
 	var verify, follow bool
 	var moment momentFlags
 	var following followFlags
+	var s settings.Settings
 	c := &cobra.Command{
 		Use: "backup DEST", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -36,11 +36,11 @@ func (a *app) backupCmd() *cobra.Command {
 				return command.Errorf(command.Usage, "backup reads from the hub, not from a gateway: give --hub the address that nodes join")
 			}
 
-			if a.dir != "" && urls != "" {
+			if a.dir != "" && s.Hub != "" {
 				return command.Errorf(command.Usage, "give either --dir or --hub")
 			}
 
-			s := settings.Settings{Hub: urls, Cluster: clusterName, Token: a.Token, TLS: a.TLS}
+			s.Token, s.TLS = a.Token, a.TLS
 			if err := s.Fill(distgear.ConfigFile); err != nil {
 				return command.Errorf(command.NeverRan, "%w", err)
 			}
@@ -81,8 +81,8 @@ func (a *app) backupCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&urls, "hub", "", "`URLs` that nodes join (default $DISTGEAR_HUB or nats://127.0.0.1:4222)")
-	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
+	command.AddSettingFlag(c.Flags(), &s, "hub", "addresses of the hubs to back up", "nats://127.0.0.1:4222")
+	command.AddSettingFlags(c.Flags(), &s, "cluster")
 	c.Flags().BoolVar(&verify, "verify", false, "make no backup, but check that the one in DEST is whole, and apply its records")
 	c.Flags().BoolVar(&follow, "follow", false, "keep a continuous backup in DEST, until interrupted")
 	following.addTo(c)

@@ -119,10 +119,10 @@ func newRoot(a *app) *cobra.Command {
 
 	f := root.PersistentFlags()
 	f.BoolVar(&a.JSON, "json", false, "write JSON, one value per line")
-	f.StringVar(&a.gateway, "gateway", "", "`URLs` of gateways, separated by commas; the first that is ready is used (default $DISTGEAR_GATEWAY or "+defaultGateway+")")
-	f.StringVar(&a.dir, "dir", "", "`directory` of a running program that has Config.Dir and no hub; replaces --gateway (default $DISTGEAR_DIR, or dir in distgear.yaml)")
-	f.StringVar(&a.Token, "token", "", "access token: the cluster's, or one from its rights file (default $DISTGEAR_TOKEN, or token in distgear.yaml)")
-	f.StringVar(&a.TLS, "tls", "", "`directory` with ca.crt, and with tls.crt and tls.key to present a certificate (default $DISTGEAR_TLS, or tls in distgear.yaml)")
+	f.StringVar(&a.gateway, "gateway", "", settings.Named("gateway").Usage())
+	f.StringVar(&a.dir, "dir", "", settings.Named("dir").UsageWith("`directory` of a running program that has Config.Dir and no hub; replaces --gateway", ""))
+	f.StringVar(&a.Token, "token", "", settings.Named("token").Usage())
+	f.StringVar(&a.TLS, "tls", "", settings.Named("tls").Usage())
 
 	root.AddCommand(programs.Commands(&a.Env)...)
 	root.AddCommand(

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/distgear/distgear/internal/config/settings"
 )
 
 // A flagGroup is a heading in the help of a command, and the flags that are listed under it. If a
@@ -47,4 +49,26 @@ func writeGroupedUsage(c *cobra.Command, groups []flagGroup) error {
 
 	_, err := io.WriteString(c.OutOrStderr(), b.String())
 	return err
+}
+
+// A variableGroup is a heading in the help of a command, and the settings whose variables are listed under it.
+type variableGroup struct {
+	title string
+	names string // as for settings.Named, separated by spaces
+}
+
+// describeVariables returns a section of help for each group.
+func describeVariables(groups []variableGroup) string {
+	const indent = 25 // the width of the column of names
+
+	var b strings.Builder
+	for _, g := range groups {
+		fmt.Fprintf(&b, "\n\n%s:\n", g.title)
+		for name := range strings.FieldsSeq(g.names) {
+			setting := settings.Named(name)
+			text := strings.ReplaceAll(wrapTextAt(setting.Summary(), helpWidth-indent), "\n", "\n"+strings.Repeat(" ", indent))
+			fmt.Fprintf(&b, "\n%-*s%s", indent, "  "+setting.Variable, text)
+		}
+	}
+	return b.String()
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestFlagGroups: if a command has flag groups, each of its flags is in exactly one. A flag without
-// a group would be missing from the help and from docs/reference/commands.md.
+// a group would be missing from the help and from the reference.
 func TestFlagGroups(t *testing.T) {
 	eachCommand(newRoot(new(app)), func(c *cobra.Command) {
 		groups := helpTexts[helpPath(c)].flagGroups

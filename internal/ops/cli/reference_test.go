@@ -3,32 +3,71 @@ package cli
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/distgear/distgear/internal/config/settings"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/commands.md anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the generated pages on commands")
 
-// TestReference: docs/reference/commands.md is what the commands say of themselves.
+const (
+	referenceDir  = "../../../docs/reference"
+	generatedNote = "<!-- Generated from the help of the commands by `make pages`. -->"
+)
+
+// TestReference: docs/reference/commands.md and the pages in docs/reference/commands match the help.
 func TestReference(t *testing.T) {
 	root := newRoot(new(app))
 	makeHelpStrict(root)
 	addHelp(root)
-	want := reference(root)
 
-	path := filepath.Join("..", "..", "..", "docs", "reference", "commands.md")
-	if *rewrite {
-		if err := os.WriteFile(path, []byte(want), 0o644); err != nil { //nolint:gosec // a page
-			t.Fatal(err)
+	pages := map[string]string{"commands.md": indexPage(root)}
+	for _, g := range helpGroups {
+		pages["commands/"+g.page+".md"] = groupPage(root, g)
+	}
+
+	for name, want := range pages {
+		file := filepath.Join(referenceDir, name)
+		if *rewrite {
+			if err := os.WriteFile(file, []byte(want), 0o644); err != nil { //nolint:gosec // a page
+				t.Fatal(err)
+			}
+		}
+		if got, err := os.ReadFile(file); err != nil || string(got) != want {
+			t.Errorf("docs/reference/%s is not up to date, %v: run make pages", name, err)
 		}
 	}
-	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("docs/reference/commands.md is not up to date, %v: run make pages", err)
+
+	files, err := os.ReadDir(filepath.Join(referenceDir, "commands"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		if pages["commands/"+file.Name()] == "" {
+			t.Errorf("docs/reference/commands/%s belongs to no group of commands: delete it", file.Name())
+		}
+	}
+}
+
+// TestSettingFlags: some command takes each flag that the table of settings documents, and its alias.
+func TestSettingFlags(t *testing.T) {
+	root := newRoot(new(app))
+	for _, setting := range settings.All() {
+		for _, name := range []string{setting.Flag, setting.FlagAlias} {
+			found := name == ""
+			eachCommand(root, func(c *cobra.Command) { found = found || c.Flag(name) != nil })
+			if !found {
+				t.Errorf("no command has the flag --%s of the setting %s", name, setting.Name())
+			}
+		}
 	}
 }
 
@@ -52,7 +91,7 @@ func TestHelpTexts(t *testing.T) {
 	}
 }
 
-// TestHelpGroups: a command without a group would be missing from docs/reference/commands.md.
+// TestHelpGroups: a command without a group would be missing from the reference.
 func TestHelpGroups(t *testing.T) {
 	root := newRoot(new(app))
 	makeHelpStrict(root)
@@ -65,37 +104,6 @@ func TestHelpGroups(t *testing.T) {
 	}
 }
 
-// reference returns the commands as a page.
-func reference(root *cobra.Command) string {
-	var b strings.Builder
-	b.WriteString("# Command line\n\n<!-- Generated from the help of the commands by `make pages`. -->\n\n")
-	page := func(heading string, c *cobra.Command) {
-		fmt.Fprintf(&b, "%s\n\n%s.\n\n```\n%s\n```\n", heading, c.Short, strings.TrimSuffix(c.UseLine(), " [flags]"))
-		if c.Long != "" {
-			b.WriteString("\n" + asMarkdown(c.Long) + "\n")
-		}
-		if c.Example != "" {
-			fmt.Fprintf(&b, "\n```sh\n%s\n```\n", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
-		}
-		b.WriteString(flagTables(c) + "\n")
-	}
-
-	b.WriteString(asMarkdown(root.Long) + "\n\nThese flags are for all commands:\n" + flagTables(root) + "\n")
-	for _, g := range root.Groups() {
-		for _, top := range root.Commands() {
-			if top.GroupID == g.ID && top.Name() != "help" {
-				page("## "+top.Name(), top)
-				for _, c := range top.Commands() {
-					if top.Name() != "completion" {
-						page("### "+top.Name()+" "+c.Name(), c)
-					}
-				}
-			}
-		}
-	}
-	return strings.TrimSuffix(b.String(), "\n")
-}
-
 func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 	if !c.Hidden {
 		visit(c)
@@ -105,41 +113,143 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// flagTables returns the flags of a command as one table, or as a table for each of its flag groups.
-func flagTables(c *cobra.Command) string {
-	groups := helpTexts[helpPath(c)].flagGroups
-	if len(groups) == 0 {
-		return flagTable(c.LocalFlags())
+// indexPage returns the root's help, the global flags, and links to the commands.
+func indexPage(root *cobra.Command) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Commands\n\n%s\n\n| Group | Commands |\n|---|---|\n", generatedNote)
+	for _, g := range helpGroups {
+		var links []string
+		for name := range strings.FieldsSeq(g.commands) {
+			links = append(links, fmt.Sprintf("[`%s`](commands/%s.md#%s)", name, g.page, name))
+		}
+		fmt.Fprintf(&b, "| [%s](commands/%s.md) | %s |\n", pageTitle(g), g.page, strings.Join(links, ", "))
 	}
 
-	var b strings.Builder
-	for _, g := range groups {
-		fmt.Fprintf(&b, "\n%s:\n%s", g.title, flagTable(g.flagSet(c)))
+	fmt.Fprintf(&b, "\n%s\n\n## Global flags\n\nAll commands take these flags:\n\n", asMarkdown(helpTexts[""].long))
+	for _, f := range visibleFlags(root.LocalFlags()) {
+		b.WriteString(flagItem(f))
 	}
 	return b.String()
 }
 
-// flagTable returns the flags as a table, or nothing if there are none.
-func flagTable(flags *pflag.FlagSet) string {
-	var b strings.Builder
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
+func pageTitle(g helpGroup) string {
+	title, _, _ := strings.Cut(g.title, " (")
+	return title
+}
+
+// groupPage returns the help of the commands of a group. It describes a flag that several of them share only once.
+func groupPage(root *cobra.Command, g helpGroup) string {
+	var commands []*cobra.Command
+	for name := range strings.FieldsSeq(g.commands) {
+		top, _, _ := root.Find([]string{name})
+		if commands = append(commands, top); name != "completion" { // its subcommands are cobra's
+			commands = append(commands, top.Commands()...)
 		}
-		value, usage := pflag.UnquoteUsage(f)
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "[]" && f.DefValue != "0" {
-			usage += " (default " + f.DefValue + ")"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s |\n", strings.TrimSpace(name+" "+value), usage)
-	})
-	if b.Len() == 0 {
-		return ""
 	}
-	return "\n| flag | meaning |\n|---|---|\n" + b.String()
+	shared := sharedFlags(commands)
+
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Commands: %s\n\n%s\n\nSee also the [exit codes and global flags](../commands.md).\n", strings.ToLower(pageTitle(g)), generatedNote)
+	for _, c := range commands {
+		writeCommand(&b, c, shared)
+	}
+	if len(shared) > 0 {
+		b.WriteString("\n## Shared flags\n\n" + strings.Join(shared, ""))
+	}
+	return b.String()
+}
+
+// sharedFlags returns the items of the flags that several of the commands define alike, except flags of settings.
+// Of two such flags with one name, it returns only the first, so that a reference to the name is unambiguous.
+func sharedFlags(commands []*cobra.Command) (items []string) {
+	count, byName := map[string]int{}, map[string]string{}
+	for _, c := range commands {
+		for _, f := range visibleFlags(c.LocalFlags()) {
+			item := flagItem(f)
+			if count[item]++; count[item] == 2 && !isSettingFlag(f) && byName[f.Name] == "" {
+				byName[f.Name] = item
+			}
+		}
+	}
+	return slices.Sorted(maps.Values(byName))
+}
+
+// isSettingFlag reports whether docs/reference/configuration.md says all that the flag's help does.
+func isSettingFlag(f *pflag.Flag) bool {
+	return slices.ContainsFunc(settings.All(), func(s *settings.Setting) bool { return s.Flag == f.Name && s.Usage() == f.Usage })
+}
+
+func writeCommand(b *strings.Builder, c *cobra.Command, shared []string) {
+	path, text := helpPath(c), helpTexts[helpPath(c)]
+	level := strings.Repeat("#", 2+strings.Count(path, " "))
+	fmt.Fprintf(b, "\n%s %s\n\n`%s`: %s.\n", level, path, strings.TrimSuffix(c.UseLine(), " [flags]"), c.Short)
+
+	if text.long != "" {
+		fmt.Fprintf(b, "\n%s\n", asMarkdown(text.long))
+	}
+	if len(text.variables) > 0 {
+		b.WriteString("\nAt startup, the executable reads the variables for [programs](../configuration.md#programs) or [copies](../configuration.md#copies-of-a-server).\n")
+	}
+	if c.Example != "" {
+		fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
+	}
+
+	if len(text.flagGroups) == 0 {
+		writeFlags(b, visibleFlags(c.LocalFlags()), shared)
+	}
+	for _, g := range text.flagGroups {
+		fmt.Fprintf(b, "\n%s:\n", g.title)
+		writeFlags(b, visibleFlags(g.flagSet(c)), shared)
+	}
+}
+
+// writeFlags writes a list of flags. It only names those that are described elsewhere.
+func writeFlags(b *strings.Builder, flags []*pflag.Flag, shared []string) {
+	if len(flags) == 0 {
+		return
+	}
+
+	b.WriteString("\n")
+	var sharedNames, settingNames []string
+	for _, f := range flags {
+		switch item := flagItem(f); {
+		case isSettingFlag(f):
+			settingNames = append(settingNames, "`--"+f.Name+"`")
+		case slices.Contains(shared, item):
+			sharedNames = append(sharedNames, "`--"+f.Name+"`")
+		default:
+			b.WriteString(item)
+		}
+	}
+
+	if len(sharedNames) > 0 {
+		fmt.Fprintf(b, "- [Shared flags](#shared-flags): %s\n", strings.Join(sharedNames, ", "))
+	}
+	if len(settingNames) > 0 {
+		fmt.Fprintf(b, "- [Settings](../configuration.md): %s\n", strings.Join(settingNames, ", "))
+	}
+}
+
+func visibleFlags(set *pflag.FlagSet) (flags []*pflag.Flag) {
+	set.VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden && f.Name != "help" {
+			flags = append(flags, f)
+		}
+	})
+	return flags
+}
+
+// flagItem returns a flag as an item of a list.
+func flagItem(f *pflag.Flag) string {
+	value, usage := pflag.UnquoteUsage(f)
+	name := "--" + f.Name
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	if !slices.Contains([]string{"", "false", "[]", "0"}, f.DefValue) {
+		usage += " (default " + f.DefValue + ")"
+	}
+	return fmt.Sprintf("- `%s`: %s\n", strings.TrimSpace(name+" "+value), usage)
 }
 
 // asMarkdown joins the lines of each paragraph, and makes indented ones a block.

@@ -36,7 +36,7 @@ func (a *app) buildProgramCmd() *cobra.Command {
 	})
 
 	c.Flags().StringVarP(&output, "output", "o", "", "the `file` or directory to write (default the program's name)")
-	addLocalFlag(c, &p.settings)
+	command.AddSettingFlags(c.Flags(), &p.settings, "local", "common", "commands")
 	return c
 }
 

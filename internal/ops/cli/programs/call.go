@@ -27,6 +27,7 @@ type programCall struct {
 	goArgs
 
 	processes, copies     int
+	name                  string // the flag -name of run, which names a job, a program run or a state
 	trial                 trialFlags
 	explain, verify, race bool
 	settings              settings.Settings
@@ -50,7 +51,7 @@ func (p *programCall) modes() (modes []string) {
 	return modes
 }
 
-// listFlag is a flag that collects names. Given empty, it still overrides distgear.yaml.
+// listFlag is a flag that collects names. Once it is given, it is not nil.
 type listFlag []string
 
 // Set implements pflag.Value.
@@ -67,21 +68,6 @@ func (l *listFlag) String() string { return strings.Join(*l, ",") }
 
 // Type implements pflag.Value.
 func (l *listFlag) Type() string { return "list" }
-
-// foldersFlag is a listFlag for folders, whose names may contain spaces.
-type foldersFlag struct{ *listFlag }
-
-// Set implements pflag.Value.
-func (f foldersFlag) Set(text string) error {
-	*f.listFlag = append(append(listFlag{}, *f.listFlag...), settings.SplitFolders(text)...)
-	return nil
-}
-
-// addLocalFlag is for the commands whose programs may run on several machines.
-func addLocalFlag(c *cobra.Command, s *settings.Settings) {
-	c.Flags().Var(foldersFlag{(*listFlag)(&s.Local)}, "local", "directories that are local to each machine; all other paths refer to home's files (default $DISTGEAR_LOCAL, or local in distgear.yaml)")
-	addCommonFlags(c, s)
-}
 
 // programCmd returns a command that takes Go's flags. It fills p before it calls do.
 func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *build.Builder) error) *cobra.Command {
@@ -126,19 +112,8 @@ func (a *app) programCmd(use string, p *programCall, do func(*cobra.Command, *bu
 	f.BoolVar(&p.explain, "explain", false, "report which goroutines migrate, and why others stay at home")
 	f.BoolVar(&p.verify, "verify", false, "exit if DistGear has missed a write to shared memory")
 	f.BoolVar(&p.race, "race", false, "exit if different processes write to the same memory without synchronization")
-	f.Var((*listFlag)(&p.settings.Paged), "paged", "maps whose entries are kept on disk (default $DISTGEAR_PAGED, or paged in distgear.yaml)")
-	f.StringVar(&p.settings.Memory, "memory", "", "memory `size`, such as 256MiB, that each process stays within by paging maps to disk (default $DISTGEAR_MEMORY, or memory in distgear.yaml)")
-	addPlacementFlags(c, &p.settings)
+	command.AddSettingFlags(f, &p.settings, "home", "spread", "survive", "repeat", "c_anywhere", "paged", "memory")
 	return c
-}
-
-func addPlacementFlags(c *cobra.Command, s *settings.Settings) {
-	f := c.Flags()
-	f.Var((*listFlag)(&s.Home), "home", "goroutines that stay in the process that starts them (default home in distgear.yaml)")
-	f.Var((*listFlag)(&s.Spread), "spread", "goroutines to distribute round-robin over all processes (default spread in distgear.yaml)")
-	f.Var(&s.Survive, "survive", "whether the goroutines of a lost member resume elsewhere: auto, always or off (default $DISTGEAR_SURVIVE, survive in distgear.yaml, or auto)")
-	f.Var(repeatFlag{(*listFlag)(&s.Repeat)}, "repeat", "goroutines whose effects outside the program may happen twice (default $DISTGEAR_REPEAT, or repeat in distgear.yaml)")
-	addCAnywhereFlag(c, s)
 }
 
 // fillSettings completes s from the environment and from the file in dir, and prints the warnings.

@@ -35,7 +35,7 @@ func (a *app) checkCmd() *cobra.Command {
 				return err
 			}
 			a.warnOfSettings(c.Context(), parsed, parsed.rest)
-			for _, warning := range unusableFolders(s.Machines, parsed.dir) {
+			for _, warning := range unusableDirectories(s.Machines, parsed.dir) {
 				a.warnf("%s", warning)
 			}
 
@@ -69,12 +69,11 @@ func (a *app) checkCmd() *cobra.Command {
 		},
 	}
 
-	addPlacementFlags(c, &s)
-	addCommonFlags(c, &s)
-	c.Flags().BoolVar(&asCopies, "as-copies", false, "check a server that has no roots yet, and suggest some")
-	c.Flags().StringVar(&s.Hub, "hub", "", "`URLs` of a hub: also tell whether this build can join the state of copies there")
-	c.Flags().StringVar(&s.Cluster, "cluster", "", "with -hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	c.Flags().StringVar(&s.State, "name", "", "with -hub: `name` of the state (default $DISTGEAR_STATE, state in distgear.yaml, or the program's name)")
+	f := c.Flags()
+	command.AddSettingFlags(f, &s, "home", "spread", "survive", "repeat", "c_anywhere", "common", "commands", "cluster")
+	f.BoolVar(&asCopies, "as-copies", false, "check a server that has no roots yet, and suggest some")
+	f.StringVar(&s.Hub, "hub", "", "`URLs` of a hub; also report whether this build can join the state of copies there")
+	f.StringVar(&s.State, "name", "", settings.Named("state").UsageWith("with -hub: `name` of the state", "the program's name"))
 	return c
 }
 

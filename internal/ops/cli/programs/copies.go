@@ -37,10 +37,12 @@ func (p *programCall) hasCopies() bool { return p.settings.Copies.AreMeant() }
 
 // refuseFlagsOfHome refuses the flags that mean nothing for copies.
 func refuseFlagsOfHome(c *cobra.Command) error {
-	for _, name := range []string{
-		"processes", "hosts", "allow-missing", "host-dir", "role", "members", "workers", "explain", "race", "home", "spread", "paged", "local",
-		"survive", "repeat", "common", "commands", "c-anywhere", "direct",
-	} {
+	flags := []string{"processes", "hosts", "allow-missing", "host-dir", "explain", "race"}
+	for _, setting := range settings.IgnoredByCopies() {
+		flags = append(flags, setting.Flag)
+	}
+
+	for _, name := range flags {
 		if c.Flags().Changed(name) {
 			return usageErrorf(c, "-%s is not for copies, and %s names roots: use `distgear run -copies N`, or start a built file on each machine",
 				name, distgear.ConfigFile)
@@ -49,7 +51,7 @@ func refuseFlagsOfHome(c *cobra.Command) error {
 	return nil
 }
 
-func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall, run hubRun, targets []string, options launch.Options) (err error) {
+func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall, targets []string, options launch.Options) (err error) {
 	switch {
 	case !p.hasCopies():
 		return usageErrorf(c, "-copies needs to know what they share: `distgear init -test COMMAND` finds the roots, and writes them to %s", distgear.ConfigFile)
@@ -64,9 +66,6 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 		if err := refuseFlagsOfHub(c); err != nil {
 			return err
 		}
-	}
-	if durable := c.Flag("durable"); durable.Changed {
-		run.durable = durable.Value.String()
 	}
 
 	launcher := copyLauncher(launch.RunCopies)
@@ -83,9 +82,9 @@ func (a *app) runCopies(c *cobra.Command, builder *build.Builder, p *programCall
 		return err
 	}
 	options.Processes = p.copies
-	s.State = cmp.Or(strings.TrimSpace(run.name), s.State)
+	s.State = cmp.Or(strings.TrimSpace(p.name), s.State)
 	options.Env = append(options.Env, nameState(s, filepath.Base(options.Binary)))
-	return a.launchCopies(c.Context(), s, run.durable, options, launcher)
+	return a.launchCopies(c.Context(), s, options, launcher)
 }
 
 // configureCopies makes a bundle one of copies. It ignores the environment: a shell that is set up for a
@@ -119,7 +118,7 @@ func (a *app) runBuiltCopy(ctx context.Context, built *bundle.Config, s *setting
 	} else if hubOfFile != "" { // as the stub says, unless the file pages
 		a.warnf("this server runs alone, and shares nothing: a built file ignores hub in %s; set DISTGEAR_HUB", distgear.ConfigFile)
 	}
-	return a.launchCopies(ctx, s, "", options, launch.RunCopy)
+	return a.launchCopies(ctx, s, options, launch.RunCopy)
 }
 
 // refuseWithoutHub returns the error for a variable that shows that the user counts on a hub.
@@ -127,10 +126,9 @@ func refuseWithoutHub(variable string) error {
 	return command.Errorf(command.Usage, "%s is set, but DISTGEAR_HUB is not, so the state would end with this command: set the hub's address, or unset %[1]s", variable)
 }
 
-// launchCopies is launchProgram for copies, with or without a hub. options.Env adds to the environment, and
-// durable is as in hubRun.
-func (a *app) launchCopies(ctx context.Context, s *settings.Settings, durable string, options launch.Options, run copyLauncher) error {
-	isDurable, err := parseDurable(durable)
+// launchCopies is launchProgram for copies, with or without a hub. options.Env adds to the environment.
+func (a *app) launchCopies(ctx context.Context, s *settings.Settings, options launch.Options, run copyLauncher) error {
+	isDurable, err := parseDurable(s.Run.Durable)
 	if err != nil {
 		return command.Errorf(command.Usage, "%w", err)
 	}

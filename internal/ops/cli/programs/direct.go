@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
-	"strings"
 
 	"github.com/distgear/distgear/internal/config/settings"
 	"github.com/distgear/distgear/internal/net/transport/direct"
@@ -30,12 +28,11 @@ type directRun struct {
 	home           *bypass.Home // nil unless this launcher has begun a direct run
 }
 
-// parseDirect returns the setting from its flag, or from its variable if the flag is empty.
-func parseDirect(flag string, s *settings.Settings, isDurable bool) (d directRun, err error) {
+// parseDirect checks the settings of a direct run.
+func parseDirect(s *settings.Settings, isDurable bool) (d directRun, err error) {
 	d.place = direct.Place{Listen: s.Forward, Announce: s.Announce}
-	text := cmp.Or(flag, strings.TrimSpace(os.Getenv("DISTGEAR_DIRECT")), "false")
-	if d.isWanted, err = strconv.ParseBool(text); err != nil {
-		return d, fmt.Errorf("DISTGEAR_DIRECT is %q: want true or false", text)
+	if d.isWanted, err = strconv.ParseBool(cmp.Or(s.Run.Direct, "false")); err != nil {
+		return d, fmt.Errorf("DISTGEAR_DIRECT is %q: want true or false", s.Run.Direct)
 	}
 	if d.isWanted && isDurable {
 		return d, errors.New("a run cannot be both direct (DISTGEAR_DIRECT) and durable (DISTGEAR_DURABLE): a direct run outlives its hub anyway, so leave out durable")

@@ -31,9 +31,6 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// hubRun holds the flags of a run at a hub, as typed. An empty one is taken from the environment.
-type hubRun struct{ name, role, members, workers, durable, direct string }
-
 // remoteHub attaches processes to a run at a real hub.
 type remoteHub struct {
 	// attaching guards config, attached and hasSession while the program runs, since hosts come back at any time.
@@ -69,18 +66,15 @@ const ballastSize = 16 << 20 // bytes
 const exitBySIGTERM = 128 + 15
 
 // newRemoteHub checks the settings of a run and reports all their faults. It does not connect.
-func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remoteHub, error) {
+func newRemoteHub(s *settings.Settings, defaultRole string) (*remoteHub, error) {
 	var faults []error
-	setting := func(flag, variable, fallback string) string {
-		return cmp.Or(flag, strings.TrimSpace(os.Getenv(variable)), fallback)
-	}
 	h := &remoteHub{config: relay.Config{
-		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster, Name: setting(run.name, "DISTGEAR_RUN", ""),
+		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster, Name: s.Run.Name,
 		ProcessName: s.Name, Patience: s.EffectivePatience(nil),
 	}}
 	h.ballast = make([]byte, ballastSize)
 
-	switch role := setting(run.role, "DISTGEAR_ROLE", defaultRole); strings.ToLower(role) {
+	switch role := cmp.Or(s.Run.Role, defaultRole); strings.ToLower(role) {
 	case "auto":
 		h.config.Role = relay.First
 	case "home":
@@ -92,21 +86,21 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	}
 
 	var err error
-	members := setting(run.members, "DISTGEAR_MEMBERS", "0")
+	members := cmp.Or(s.Run.Members, "0")
 	if h.members, err = strconv.Atoi(members); err != nil || h.members < 0 {
 		faults = append(faults, fmt.Errorf("the number of members (DISTGEAR_MEMBERS) is %q: want 0 or more", members))
 	}
-	workers := setting(run.workers, "DISTGEAR_WORKERS", "0")
+	workers := cmp.Or(s.Run.Workers, "0")
 	if h.workers, err = strconv.Atoi(workers); err != nil || h.workers < 0 || h.workers > pool.MaxWorkers {
 		faults = append(faults, fmt.Errorf("the number of workers (DISTGEAR_WORKERS) is %q: want 0 to %d", workers, pool.MaxWorkers))
 	} else if h.workers > 0 {
 		h.mayRename = h.config.Name == ""
 		faults = append(faults, h.requireHome("a run with workers"))
 	}
-	if h.config.Durable, err = parseDurable(run.durable); err != nil {
+	if h.config.Durable, err = parseDurable(s.Run.Durable); err != nil {
 		faults = append(faults, err)
 	}
-	if h.direct, err = parseDirect(run.direct, s, h.config.Durable && h.config.Role != relay.Member); err != nil {
+	if h.direct, err = parseDirect(s, h.config.Durable && h.config.Role != relay.Member); err != nil {
 		faults = append(faults, err)
 	}
 
@@ -116,10 +110,8 @@ func newRemoteHub(s *settings.Settings, run hubRun, defaultRole string) (*remote
 	return h, nil
 }
 
-// parseDurable returns the value of the flag, or of its variable if the flag is empty.
-func parseDurable(flag string) (bool, error) {
-	text := cmp.Or(flag, strings.TrimSpace(os.Getenv("DISTGEAR_DURABLE")), "false")
-	durable, err := strconv.ParseBool(text)
+func parseDurable(text string) (bool, error) {
+	durable, err := strconv.ParseBool(cmp.Or(text, "false"))
 	if err != nil {
 		return false, fmt.Errorf("DISTGEAR_DURABLE is %q: want true or false", text)
 	}
@@ -406,19 +398,10 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 		return err
 	}
 	s.Patience = new(s.EffectivePatience(program.Patience))
-	if s.Paged == nil {
-		s.Paged = program.Paged
-	}
-	if s.Home == nil {
-		s.Home = program.Home
-	}
-	if s.Local == nil {
-		s.Local = program.Local
-	}
-	s.Machines.Fill(settings.Machines{Common: program.Common, Commands: program.Commands, CAnywhere: program.CAnywhere})
-	if s.Spread == nil {
-		s.Spread = program.Spread
-	}
+	s.SetDefaults(settings.Settings{
+		Home: program.Home, Spread: program.Spread, Paged: program.Paged, Local: program.Local,
+		Machines: settings.Machines{Common: program.Common, Commands: program.Commands, CAnywhere: program.CAnywhere},
+	})
 
 	modes := program.Modes
 	if text, set := os.LookupEnv("DISTGEAR_MODES"); set {
@@ -453,11 +436,14 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	}
 	run, taskName := slurmDefaults(os.Getenv, program.Name)
 	s.Name = cmp.Or(s.Name, taskName)
-	if run.role == "member" {
+	s.Run.Name, s.Run.Members = cmp.Or(s.Run.Name, run.Name), cmp.Or(s.Run.Members, run.Members)
+	if run.Role == "member" {
+		s.Run.Role = run.Role // also replaces auto
+
 		// By default srun sends its input to all tasks, and stalls once one of them has left too much unread.
 		go func() { _, _ = io.Copy(io.Discard, a.In) }() // it ends with this process
 	}
-	remote, err := newRemoteHub(&s, run, "auto")
+	remote, err := newRemoteHub(&s, "auto")
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type jobPlan struct {
 // A hubPlan has no credentials: the job finds those on its host.
 type hubPlan struct {
 	URLs, Cluster                          string
-	Run, Members, Workers, Durable, Direct string // as in hubRun
+	Run, Members, Workers, Durable, Direct string // as in settings.Run
 	Patience                               time.Duration
 }
 
@@ -79,11 +79,11 @@ func (a *app) launchWork(ctx context.Context, w *jobs.Work) (err error) {
 	var remote *remoteHub
 	if hub := plan.Hub; hub != nil {
 		s := settings.Settings{Hub: hub.URLs, Cluster: hub.Cluster, Name: plan.Options.ProcessName, Patience: &hub.Patience}
+		s.Run = settings.Run{Name: hub.Run, Role: "home", Members: hub.Members, Workers: hub.Workers, Durable: hub.Durable, Direct: hub.Direct}
 		if err := a.fillSettings(&s, ""); err != nil {
 			return err
 		}
-		run := hubRun{name: hub.Run, role: "home", members: hub.Members, workers: hub.Workers, durable: hub.Durable, direct: hub.Direct}
-		if remote, err = newRemoteHub(&s, run, ""); err != nil {
+		if remote, err = newRemoteHub(&s, ""); err != nil {
 			return err
 		}
 		remote.mayRename = hub.Run == "" // as the job itself is numbered

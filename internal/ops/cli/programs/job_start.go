@@ -88,7 +88,7 @@ func isJob(c *cobra.Command) bool {
 }
 
 // prepareJob comes before the build of every run. For a job it checks all that it can, and then asks the host for its architecture.
-func (a *app) prepareJob(c *cobra.Command, p *programCall, j *jobStart, run hubRun, hosts hostFlags) (err error) {
+func (a *app) prepareJob(c *cobra.Command, p *programCall, j *jobStart, hosts hostFlags) (err error) {
 	if err := j.checkFlags(c, p); err != nil {
 		return err
 	}
@@ -101,8 +101,8 @@ func (a *app) prepareJob(c *cobra.Command, p *programCall, j *jobStart, run hubR
 		}
 	}
 
-	j.parcel = jobs.Parcel{Spec: jobs.Spec{Name: run.name, Dir: j.dir, Detached: j.detach}, CacheDir: hosts.dir}
-	if err := jobs.CheckName(run.name); err != nil && c.Flags().Changed("name") {
+	j.parcel = jobs.Parcel{Spec: jobs.Spec{Name: p.name, Dir: j.dir, Detached: j.detach}, CacheDir: hosts.dir}
+	if err := jobs.CheckName(p.name); err != nil && c.Flags().Changed("name") {
 		return usageErrorf(c, "-name: %w", err)
 	}
 	if j.parcel.Env, err = parseVariables(j.env); err != nil {
@@ -120,7 +120,7 @@ func (a *app) prepareJob(c *cobra.Command, p *programCall, j *jobStart, run hubR
 	if !isDevice(a.In) {
 		j.parcel.Stdin = a.In
 	}
-	if j.plan, err = a.planJob(c, &p.settings, run, hosts); err != nil {
+	if j.plan, err = a.planJob(c, p, hosts); err != nil {
 		return err
 	}
 
@@ -165,18 +165,19 @@ func parseVariables(flags []string) (env []string, err error) {
 }
 
 // planJob returns where the members of a job come from.
-func (a *app) planJob(c *cobra.Command, s *settings.Settings, run hubRun, hosts hostFlags) (jobPlan, error) {
+func (a *app) planJob(c *cobra.Command, p *programCall, hosts hostFlags) (jobPlan, error) {
+	s := &p.settings
 	plan := jobPlan{Hosts: hosts.list, HostDir: hosts.dir, AllowMissing: hosts.allowMissing}
 	if _, err := hosts.parse(); err != nil {
 		return plan, err
 	}
-	remote, err := a.chooseHub(c, s, run, hosts)
+	remote, err := a.chooseHub(c, p, hosts)
 	if remote == nil || err != nil {
 		return plan, err
 	}
 
 	// Home is on a server, which the members can reach as a rule, and a direct run outlives its hub.
-	isChosen := c.Flags().Changed("direct") || strings.TrimSpace(os.Getenv("DISTGEAR_DIRECT")) != ""
+	isChosen := s.Run.Direct != ""
 	isDirect := remote.direct.isWanted || c.Flags().Changed("at") && !isChosen && !remote.config.Durable
 
 	plan.Hub = &hubPlan{

@@ -1,15 +1,14 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/distgear/distgear/internal/config/settings"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/launch"
@@ -17,15 +16,14 @@ import (
 
 func (a *app) runProgramCmd() *cobra.Command {
 	var p programCall
-	var run hubRun
 	var hosts hostFlags
 	var job jobStart
 	p.prepare = func(c *cobra.Command) (end func(), err error) {
-		return job.close, a.prepareJob(c, &p, &job, run, hosts)
+		return job.close, a.prepareJob(c, &p, &job, hosts)
 	}
 	c := a.programCmd("run [flags] PACKAGE|FILES [ARGUMENTS]", &p, func(c *cobra.Command, builder *build.Builder) error {
 		a.drawsProgress = true
-		return a.runProgram(c, builder, &p, &job, run, hosts)
+		return a.runProgram(c, builder, &p, &job, hosts)
 	})
 
 	f := c.Flags()
@@ -36,19 +34,12 @@ func (a *app) runProgramCmd() *cobra.Command {
 	f.StringArrayVar(&hosts.list, "hosts", nil, "`machines` that each run a member, over ssh")
 	f.BoolVar(&hosts.allowMissing, "allow-missing", false, "with -hosts: start without the hosts that are unavailable")
 	f.StringVar(&hosts.dir, "host-dir", "", "with -hosts or -at: `directory` on the hosts where programs are cached and executed (default ~/.cache/distgear/programs)")
-	f.StringVar(&p.settings.Hub, "hub", "", "`URLs` of a hub, so that other machines can join (default $DISTGEAR_HUB, or no hub)")
-	f.StringVar(&p.settings.Cluster, "cluster", "", "with a hub: `name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	f.StringVar(&run.name, "name", "", "`name` of the job; with a hub also of the program run, or of the state of copies (default $DISTGEAR_RUN or $DISTGEAR_STATE, or the program's name)")
-	f.StringVar(&run.role, "role", "", "with a hub: `role` of this process: home, member or auto (default $DISTGEAR_ROLE or home)")
-	f.StringVar(&run.members, "members", "", "with a hub: `number` of remote members to wait for (default $DISTGEAR_MEMBERS or 0)")
-	f.StringVar(&run.workers, "workers", "", "with a hub: `number` of standing workers to send the program to, and to wait for (default $DISTGEAR_WORKERS or 0)")
-	f.Bool("durable", false, "with a hub: keep the program run in the ledger, so that it outlives the hub (default $DISTGEAR_DURABLE)")
-	f.Bool("direct", false, "with a hub: members send their traffic directly to home's machine, bypassing the hub (default $DISTGEAR_DIRECT)")
-	addLocalFlag(c, &p.settings)
+	f.StringVar(&p.name, "name", "", "`name` of the job; with a hub, also of the program run or of the state of copies (default $DISTGEAR_RUN or $DISTGEAR_STATE, or the program's name)")
+	command.AddSettingFlags(f, &p.settings, "hub", "cluster", "role", "members", "workers", "durable", "direct", "local", "common", "commands")
 	return c
 }
 
-func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, job *jobStart, run hubRun, hosts hostFlags) error {
+func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCall, job *jobStart, hosts hostFlags) error {
 	ctx := c.Context()
 	targets, args := splitProgram(p.rest)
 	if len(targets) == 0 || targets[0] == "" {
@@ -70,10 +61,10 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 		return a.runJob(c, builder, job, targets, options)
 	}
 	if p.hasCopies() || c.Flags().Changed("copies") {
-		return a.runCopies(c, builder, p, run, targets, options)
+		return a.runCopies(c, builder, p, targets, options)
 	}
 
-	remote, err := a.chooseHub(c, &p.settings, run, hosts)
+	remote, err := a.chooseHub(c, p, hosts)
 	if err != nil {
 		return err
 	}
@@ -101,21 +92,17 @@ func (a *app) runProgram(c *cobra.Command, builder *build.Builder, p *programCal
 }
 
 // chooseHub returns the real hub of a run, or nil. It refuses the flags that do not fit the choice.
-func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, hosts hostFlags) (*remoteHub, error) {
+func (a *app) chooseHub(c *cobra.Command, p *programCall, hosts hostFlags) (*remoteHub, error) {
 	for _, name := range []string{"allow-missing", "host-dir"} {
 		if c.Flags().Changed(name) && len(hosts.list) == 0 && (name != "host-dir" || !isJob(c)) {
 			return nil, usageErrorf(c, "-%s needs -hosts", name)
 		}
 	}
 
+	s := &p.settings
 	if s.Hub != "" {
-		if durable := c.Flag("durable"); durable.Changed {
-			run.durable = durable.Value.String()
-		}
-		if direct := c.Flag("direct"); direct.Changed {
-			run.direct = direct.Value.String()
-		}
-		remote, err := newRemoteHub(s, run, "home")
+		s.Run.Name = cmp.Or(p.name, s.Run.Name)
+		remote, err := newRemoteHub(s, "home")
 		if err == nil && len(hosts.list) > 0 {
 			err = remote.requireHome("-hosts")
 		}
@@ -125,12 +112,12 @@ func (a *app) chooseHub(c *cobra.Command, s *settings.Settings, run hubRun, host
 	if err := refuseFlagsOfHub(c); err != nil {
 		return nil, err
 	}
-	if strings.EqualFold(strings.TrimSpace(os.Getenv("DISTGEAR_ROLE")), "member") {
+	if strings.EqualFold(s.Run.Role, "member") {
 		return nil, usageErrorf(c, "DISTGEAR_ROLE is member, but there is no hub: give its address with -hub, or unset the role to run the whole program here")
 	}
-	for _, variable := range []string{"DISTGEAR_MEMBERS", "DISTGEAR_WORKERS"} {
-		if count, _ := strconv.Atoi(strings.TrimSpace(os.Getenv(variable))); count > 0 {
-			_, _ = fmt.Fprintf(a.Errs, "distgear: %s has no effect: without a hub no member can join\n", variable)
+	for _, count := range []struct{ variable, text string }{{"DISTGEAR_MEMBERS", s.Run.Members}, {"DISTGEAR_WORKERS", s.Run.Workers}} {
+		if n, _ := strconv.Atoi(count.text); n > 0 {
+			_, _ = fmt.Fprintf(a.Errs, "distgear: %s has no effect: without a hub no member can join\n", count.variable)
 		}
 	}
 	return nil, nil //nolint:nilnil // a run needs no real hub

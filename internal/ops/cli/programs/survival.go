@@ -14,17 +14,6 @@ import (
 
 var _ launch.LimitedLink = (*relay.Process)(nil)
 
-// repeatFlag is the listFlag of the setting repeat.
-type repeatFlag struct{ *listFlag }
-
-// Set implements pflag.Value.
-func (f repeatFlag) Set(text string) error {
-	if err := settings.CheckRepeat(settings.SplitList(text)); err != nil {
-		return err
-	}
-	return f.listFlag.Set(text)
-}
-
 func survivalOf(setting settings.Survive) launch.Survival {
 	switch setting {
 	case settings.SurviveAlways:

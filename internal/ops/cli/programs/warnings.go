@@ -1,13 +1,12 @@
 package programs
 
 // This file warns of settings of a program that are not read, have no effect, or contradict each other. They
-// are not refused, since a build that has worked must go on working.
+// are not refused, since a build that has worked must keep working.
 
 import (
 	"context"
 	"fmt"
 	"go/build"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,28 +43,24 @@ func (a *app) warnOfIdleState(s *settings.Settings) {
 
 // idleKeys reports the keys of a file that need roots if it has none, and those that need a home if it has some.
 func idleKeys(s *settings.Settings) []string {
-	c := &s.Copies
-	isSet := map[string]bool{
-		"own": len(c.Own) > 0, "shared": len(c.Shared) > 0, "join": c.Join != "", "unlocked": c.Unlocked != "", "state": s.State != "",
-		"lease": s.Lease != 0, "dropped": len(c.Dropped) > 0, "added": len(c.Added) > 0, "renamed": len(c.Renamed) > 0,
-		"active": c.Active != "", "shutdown": c.Shutdown != "", "settings": len(c.Settings) > 0, "accept": len(c.Accept) > 0,
-		"hidden": len(c.Hidden) > 0, "shown": len(c.Shown) > 0, "statistics": len(c.Statistics) > 0, "empty": len(c.Empty) > 0,
-	}
+	idle := settings.All(settings.Servers)
 	format := "%s has %s but no roots, so this program has no copies and shares no state: add roots, which `distgear init -print` suggests"
-	if c.AreMeant() {
-		isSet = map[string]bool{
-			"home": len(s.Home) > 0, "spread": len(s.Spread) > 0, "paged": len(s.Paged) > 0, "local": len(s.Local) > 0,
-			"repeat": len(s.Repeat) > 0, "survive": s.Survive != "",
-			"common": len(s.Machines.Common) > 0, "commands": len(s.Machines.Commands) > 0, "c-anywhere": len(s.Machines.CAnywhere) > 0,
-		}
+	if s.Copies.AreMeant() {
+		idle = settings.IgnoredByCopies()
 		format = "%s has roots, and copies ignore %s: remove that, unless it is for `distgear test`"
 	}
 
-	maps.DeleteFunc(isSet, func(_ string, set bool) bool { return !set })
-	if len(isSet) == 0 {
+	var keys []string
+	for _, setting := range idle {
+		if setting.HasValue(s) {
+			keys = append(keys, setting.Key)
+		}
+	}
+	if len(keys) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf(format, distgear.ConfigFile, strings.Join(slices.Sorted(maps.Keys(isSet)), ", "))}
+	slices.Sort(keys)
+	return []string{fmt.Sprintf(format, distgear.ConfigFile, strings.Join(keys, ", "))}
 }
 
 // contradictions reports the names that stand in two lists which exclude each other.
@@ -185,4 +180,22 @@ func packageFolders(ctx context.Context, args goArgs, targets []string) (folders
 		}
 	}
 	return folders
+}
+
+// unusableDirectories is for `distgear check`. A run prints the same when it starts, on the machine that counts.
+func unusableDirectories(m settings.Machines, dir string) (warnings []string) {
+	if len(m.Commands) > 0 && len(m.Common) == 0 {
+		warnings = append(warnings, "commands has no effect without common: list the commands' working directory there, which all machines must mount")
+	}
+
+	for _, common := range m.Common {
+		path := common
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		if info, err := os.Stat(path); err != nil || !info.IsDir() {
+			warnings = append(warnings, fmt.Sprintf("common lists %s, which is not a directory on this machine", common))
+		}
+	}
+	return warnings
 }

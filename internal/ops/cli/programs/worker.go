@@ -56,10 +56,9 @@ func (a *app) workerCmd() *cobra.Command {
 	}
 
 	f := c.Flags()
-	f.StringVar(&s.Hub, "hub", "", "`URLs` of the hub (default $DISTGEAR_HUB)")
-	f.Var(&patterns, "run", "names of the program runs to work for, in which * stands for any text; required")
-	f.StringVar(&s.Cluster, "cluster", "", "`name` of the cluster (default $DISTGEAR_CLUSTER or \"default\")")
-	f.StringVar(&s.Name, "name", "", "`name` of this worker (default $DISTGEAR_NAME, or the host name)")
+	f.Var(&patterns, "run", "names of the program runs to accept, in which * matches any text (required)")
+	command.AddSettingFlags(f, &s, "hub", "cluster")
+	command.AddSettingFlag(f, &s, "name", "name of this worker", "the host name")
 	f.StringVar(&dir, "dir", "", "`folder` in which programs are kept and executed (default: programs in $DISTGEAR_CACHE, or in distgear of your cache folder)")
 	return c
 }
@@ -92,11 +91,11 @@ func (a *app) memberCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: worker.MemberCommand, Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			var s settings.Settings
+			s := settings.Settings{Run: settings.Run{Role: "member", Members: "0", Workers: "0", Direct: "false"}}
 			if err := a.fillSettings(&s, ""); err != nil {
 				return err
 			}
-			remote, err := newRemoteHub(&s, hubRun{role: "member", members: "0", workers: "0", direct: "false"}, "")
+			remote, err := newRemoteHub(&s, "")
 			if err != nil {
 				return err
 			}

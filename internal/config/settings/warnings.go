@@ -1,0 +1,141 @@
+package settings
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/distgear/distgear/internal/base/spelling"
+	"github.com/distgear/distgear/internal/net/address"
+)
+
+func (s *Settings) warn(format string, args ...any) {
+	s.Warnings = append(s.Warnings, fmt.Sprintf(format, args...))
+}
+
+// warnIgnoredPlacement warns if the program overrides a different Hub or Serve in the environment.
+func (s *Settings) warnIgnoredPlacement(env *Settings) {
+	if s.Hub == "" && s.Serve == "" || env.Hub == "" && env.Serve == "" {
+		return
+	}
+	if env.Hub == s.Hub && env.Serve == s.Serve || env.Serve == "" && sharesPort(s.Serve, env.Hub) {
+		return
+	}
+	s.warn("DISTGEAR_HUB and DISTGEAR_SERVE are not used: the program itself says where its node stands (Hub %q, Serve %q)", address.Redact(s.Hub), address.Redact(s.Serve))
+}
+
+// warnMisspelled warns of variables and files that are not read because their names are slightly
+// wrong.
+func (s *Settings) warnMisspelled(file string) {
+	var variables []string
+	for _, setting := range All() {
+		if setting.Variable != "" {
+			variables = append(variables, setting.Variable)
+		}
+	}
+
+	for _, v := range os.Environ() {
+		name, _, _ := strings.Cut(v, "=")
+		if !strings.HasPrefix(strings.ToUpper(name), envPrefix) || slices.Contains(variables, name) {
+			continue
+		}
+		if meant := suggestSetting(strings.ToUpper(name), variables); meant != "" {
+			s.warn("the variable %s is not read: did you mean %s?", name, meant)
+		}
+	}
+
+	other := strings.TrimSuffix(file, filepath.Ext(file)) + ".yml"
+	if _, err := os.Stat(file); err == nil || other == file {
+		return
+	}
+	if _, err := os.Stat(other); err == nil {
+		s.warn("%s is not read: rename it to %s", other, file)
+	}
+}
+
+// warnOddDirectories warns of entries that are probably not meant as the name of one directory.
+func (s *Settings) warnOddDirectories(key string, dirs []string) {
+	for _, dir := range dirs {
+		if strings.ContainsAny(dir, "*?$") || strings.Contains(dir, " /") {
+			s.warn("%s lists %q, which is treated as the name of one directory: separate directories with commas, and do not use patterns or variables", key, dir)
+		}
+	}
+}
+
+// warnCommonWithinLocal warns of common directories that cannot have their effect.
+func (s *Settings) warnCommonWithinLocal() {
+	for _, dir := range s.Machines.Common {
+		for _, local := range s.Local {
+			if below, err := filepath.Rel(local, dir); err == nil && filepath.IsLocal(below) {
+				s.warn("common lists %s, which is inside the local directory %s and is therefore local to each machine: remove one of the two", dir, local)
+			}
+		}
+	}
+}
+
+// warnContradictions warns of settings that exclude each other or have no effect.
+func (s *Settings) warnContradictions() {
+	if s.Serve != "" && s.Hub != "" && !sharesPort(s.Serve, s.Hub) {
+		s.warn("Serve and Hub are both set: this process hosts a hub of its own at %s and does not join the one at %s; remove one of the two", address.Redact(s.Serve), address.Redact(s.Hub))
+	}
+	if s.Route != "" && s.Peers == "" && s.Serve != "" {
+		s.warn("Route is set and Peers is not: this is the only hub of its cluster, and nothing outlives it in others; set Peers to the routes of all three")
+	}
+	if s.MemoryBudget != 0 && s.Serve != "" && s.Dir == "" {
+		s.warn("MemoryBudget or MapMemory has no effect: a hub without Dir keeps everything in memory")
+	}
+	if s.TLSOptional && (s.TLS == "" || s.Serve == "") {
+		s.warn("TLSOptional has no effect: it is for a process that hosts a hub and has TLS")
+	}
+
+	externalNATS := strings.Contains(s.Serve, "://")
+	if s.Serve != "" && !externalNATS {
+		if s.Credentials != "" {
+			s.warn("Credentials have no effect: they are for a NATS of others, and this process hosts a hub, which wants a Token")
+		}
+		return
+	}
+
+	why := "this process hosts no hub (Serve is not set)"
+	if externalNATS {
+		why = "the ledger is kept by the NATS at " + address.Redact(s.Serve)
+	}
+	for _, x := range []struct{ name, v string }{{"Dir", s.Dir}, {"Route", s.Route}, {"Peers", s.Peers}} {
+		if x.name == "Dir" && s.Serve == "" && s.Hub == "" { // a process that is alone keeps its data there
+			continue
+		}
+		if externalNATS && x.name == "Dir" && x.v != "" {
+			if s.MemoryBudget == 0 {
+				s.warn("Dir holds only what does not fit into memory: %s", why)
+			}
+		} else if x.v != "" && !(externalNATS && x.name == "Peers") { // Peers with an external NATS is an error later
+			s.warn("%s has no effect: %s", x.name, why)
+		}
+	}
+}
+
+// sharesPort reports whether an address in hub has the port of serve, and so may be this process's
+// own. That is no contradiction: all processes of a cluster may have the same settings.
+func sharesPort(serve, hub string) bool {
+	_, port, err := net.SplitHostPort(serve)
+	return err == nil && slices.ContainsFunc(strings.Split(hub, ","), func(u string) bool {
+		u = strings.TrimSpace(u)
+		if _, host, ok := strings.Cut(u, "://"); ok {
+			u = host
+		}
+		_, p, err := net.SplitHostPort(u)
+		return err == nil && p == port
+	})
+}
+
+// suggestSetting returns the setting that name is probably a misspelling of, or "".
+func suggestSetting(name string, among []string) string {
+	i := slices.IndexFunc(among, func(f string) bool { return spelling.Distance(name, f) <= 1 })
+	if i < 0 {
+		return ""
+	}
+	return among[i]
+}
