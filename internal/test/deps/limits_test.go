@@ -29,8 +29,8 @@ func TestLimits(t *testing.T) {
 	}
 	for _, row := range rows {
 		cells := strings.Split(strings.Trim(row, "|"), "|")
-		if len(cells) != 4 {
-			t.Errorf("a limit has four cells: %s", row)
+		if len(cells) != 3 && len(cells) != 4 {
+			t.Errorf("a limit has a subject, a value, an optional consequence and a constant: %s", row)
 			continue
 		}
 		want, ok := amount(strings.TrimSpace(cells[1]))
@@ -38,7 +38,7 @@ func TestLimits(t *testing.T) {
 			t.Errorf("the value of this limit cannot be read: %s", row)
 			continue
 		}
-		name := strings.Trim(cells[3], " `")
+		name := strings.Trim(cells[len(cells)-1], " `")
 		if len(constants[name]) == 0 {
 			t.Errorf("there is no constant %q, or its value is no simple expression: %s", name, row)
 		}
@@ -62,7 +62,7 @@ func (l limit) is(value int64) bool {
 }
 
 var (
-	written = regexp.MustCompile(`^(\d+(?: \d{3})*(?:\.\d+)?)(?: ([a-zA-Z]+))?(?:, encoded)?$`)
+	written = regexp.MustCompile(`^(\d+(?: \d{3})*(?:\.\d+)?)(?: ([a-zA-Z]+))?$`)
 	units   = map[string]float64{"": 1, "bytes": 1, "MB": 1e6, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 	times   = map[string]time.Duration{"ms": time.Millisecond, "s": time.Second, "min": time.Minute, "h": time.Hour, "day": 24 * time.Hour, "days": 24 * time.Hour}
 )
