@@ -49,7 +49,7 @@ const packagesIntroduction = `# Packages
 
 <!-- Generated from the package comments by "make pages". Do not edit. -->
 
-This page lists the packages by [layer](architecture.md#layers), lowest first, each with the first sentence of its comment. A *pure* package uses no clock, goroutines or I/O.
+This page lists the packages by [layer](architecture.md#layers), lowest first, with the first sentence of each comment. A *pure* package uses no clock, goroutines or I/O. Test suites, test helpers and examples are listed by name only.
 `
 
 func packagesPage(tr *tree) string {
@@ -58,38 +58,60 @@ func packagesPage(tr *tree) string {
 
 	packages := slices.Sorted(maps.Keys(tr.packages))
 	for _, l := range layers {
-		fmt.Fprintf(&page, "\n## %s\n\n| package | summary |\n|---|---|\n", l.name)
+		fmt.Fprintf(&page, "\n## %s\n", l.name)
+
+		var described, named []string
 		for _, pkg := range packages {
-			if l.packages.contains(pkg) {
-				fmt.Fprintf(&page, "| %s | %s |\n", packageLabel(pkg), synopsis(tr.packages[pkg]))
+			switch {
+			case !l.packages.contains(pkg):
+			case listedByName(pkg):
+				named = append(named, packageLink(pkg))
+			default:
+				described = append(described, packageItem(pkg, tr.packages[pkg]))
 			}
+		}
+
+		if len(described) > 0 {
+			fmt.Fprintf(&page, "\n%s\n", strings.Join(described, "\n"))
+		}
+		if len(named) > 0 {
+			fmt.Fprintf(&page, "\n%s\n", strings.Join(named, ",\n"))
 		}
 	}
 	return page.String()
 }
 
-// packageLabel returns a link to a package's directory, with a mark if the package is pure.
-func packageLabel(pkg string) string {
+// listedByName reports whether the page gives a package no summary.
+func listedByName(pkg string) bool {
+	return strings.HasPrefix(pkg, "internal/test/") || strings.HasPrefix(pkg, "examples/")
+}
+
+// packageLink returns a link to a package's directory.
+func packageLink(pkg string) string {
 	name := pkg
 	if pkg == "." {
 		name = path.Base(module)
 	}
-
-	label := fmt.Sprintf("[%s](%s)", name, path.Join("../..", pkg))
-	if isPure(pkg) {
-		label += " (*pure*)"
-	}
-	return label
+	return fmt.Sprintf("[%s](%s)", name, path.Join("../..", pkg))
 }
 
-// synopsis returns the first sentence of a package's comment, escaped for a table cell.
-func synopsis(files []*file) string {
+// synopsisSubject matches the words with which a package comment names its package.
+var synopsisSubject = regexp.MustCompile(`^(?:(?:Package|Command) )?\w+ `)
+
+// packageItem returns a list item with the first sentence of a package's comment, whose subject is a link.
+func packageItem(pkg string, files []*file) string {
+	item := "- " + packageLink(pkg)
+	if isPure(pkg) {
+		item += " (*pure*)"
+	}
+
 	for _, f := range files {
 		if !f.test && f.ast.Doc != nil {
-			return strings.ReplaceAll(new(doc.Package).Synopsis(f.ast.Doc.Text()), "|", `\|`)
+			synopsis := new(doc.Package).Synopsis(f.ast.Doc.Text())
+			return item + " " + synopsisSubject.ReplaceAllString(synopsis, "")
 		}
 	}
 
 	// TestPackageComments requires a comment of every package that has other files.
-	return "Contains only tests."
+	return item + " contains only tests."
 }
