@@ -51,7 +51,7 @@ type Action[In, Out any] struct {
 	// its session, the action runs again, there or on another node. That does not count against
 	// Retries, so an action that upgrades and restarts its own node needs only this field. After
 	// the third lost node the outcome is [Unknown], since the action may be what kills them. A new
-	// value of [Progress] begins that count anew. For a step of a durable run, a node that stops by
+	// value of [Progress] resets that count. For a step of a durable run, a node that stops by
 	// [Node.Leave] does not count as lost.
 	//
 	// An action that is not idempotent is never retried after [Unknown] or [FailedDirty].
@@ -62,10 +62,10 @@ type Action[In, Out any] struct {
 	Timeout time.Duration
 
 	// Heartbeat is how long an attempt of Do or Undo may go without calling [Progress], or executor.Progress. After
-	// that it is taken for hung: its context ends, and it fails with [ErrTimeout]. Zero means no limit.
+	// that it is considered hung: its context ends, and it fails with [ErrTimeout]. Zero means no limit.
 	//
 	// If the function does not return within 5s, or another Heartbeat if that is shorter, it is abandoned. It may
-	// then still run beside the next attempt or the undo. The node that runs the action applies its own Heartbeat.
+	// then still run concurrently with the next attempt or the undo. The node that runs the action applies its own Heartbeat.
 	Heartbeat time.Duration
 
 	// QueueTimeout limits how long an attempt may wait to start. After that it fails with [ErrQueueTimeout], and
@@ -84,7 +84,7 @@ type Action[In, Out any] struct {
 	// Backoff.Total, any number.
 	Retries int
 
-	// Backoff sets the pauses between attempts, and for how long they go on.
+	// Backoff sets the pauses between attempts, and how long attempts continue.
 	Backoff Backoff
 
 	// Limits bound the attempts of Do and Undo together, over the whole cluster and however they are made: as steps,
@@ -113,7 +113,7 @@ type Backoff struct {
 	// Longest limits the pauses. Zero means 100 times First.
 	Longest time.Duration
 
-	// Total is for how long attempts go on, from the start of the first. The last pause is shortened to end with it,
+	// Total is how long attempts continue, from the start of the first. The last pause is shortened to end with it,
 	// and an attempt that fails later is the last. Total interrupts neither an attempt nor its wait for a worker or for
 	// Limits. If Retries is set too, the first of the two that is reached ends the attempts. Zero means that only
 	// Retries counts.

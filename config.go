@@ -91,7 +91,7 @@ type Config struct {
 	EncodeAll bool
 
 	// Wrap is applied to every handler, to add recovery or report errors. The wrapper sees each attempt, and a panic
-	// passes through it. [ErrSuspended] from a durable event is no failure. Nil means no wrapping.
+	// passes through it. [ErrSuspended] from a durable event is not a failure. Nil means no wrapping.
 	Wrap func(Handler) Handler
 
 	// Tracer records a span for each event, plan, step, attempt, undo, call and task; see package
@@ -107,18 +107,18 @@ type Config struct {
 	// MapMemory is the earlier name of MemoryBudget. It applies if that is zero.
 	MapMemory int64
 
-	// ProgramMemory is how many bytes of the shared memory of all woven programs a hosted hub keeps in
+	// ProgramMemory is how many bytes of the shared memory of all unchanged programs a hosted hub keeps in
 	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
 	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MemoryBudget.
 	ProgramMemory int64
 
 	// RetainBytes is how many bytes the durable runs and tasks that have ended may take at a hosted hub,
 	// compressed. Beyond that the hub refuses new ones until old ones expire; without Dir it first drops those
-	// whose IDs nobody chose. Zero means a third of the free disk, which is also the most; without Dir, a
+	// whose IDs were generated. Zero means a third of the free disk, which is also the most; without Dir, a
 	// sixteenth of the memory, found as for MemoryBudget.
 	RetainBytes int64
 
-	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. A node with a
+	// TLS is a directory with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. A node with a
 	// token needs only ca.crt. A hosted hub requires TLS of nodes and other hubs.
 	// Changed files are used without a restart. Empty means that connections are not encrypted.
 	TLS string
@@ -139,11 +139,11 @@ type Config struct {
 	// of an earlier release can return after an upgrade. It is at least 2. Zero means no limit.
 	MaxLevel int
 
-	// EncryptionKeys seal the values of events, actions and tasks before they leave this process, so that hubs,
+	// EncryptionKeys encrypt the values of events, actions and tasks before they leave this process, so that hubs,
 	// their disks and backups cannot read them. It lists keys as `distgear keys new` makes them, separated by commas,
-	// or is the path of a file with such a list, whose changes apply within two seconds. The first key seals, and
-	// all open. With "none" in the first place the node seals only once another node does. Shared objects are not
-	// sealed; docs/operating/encryption.md says what else stays readable. Empty means no encryption.
+	// or is the path of a file with such a list, whose changes apply within two seconds. The first key encrypts, and
+	// all decrypt. If the first is "none", the node encrypts only once another node does. Shared objects are not
+	// encrypted; docs/operating/encryption.md says what else stays readable. Empty means no encryption.
 	EncryptionKeys string
 }
 

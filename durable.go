@@ -88,7 +88,7 @@ func (n *Node) depositOutcomes(ctx context.Context, timeout time.Duration) {
 
 	// Without the deposit, an outcome that no owner has journaled is unknown, as after a kill.
 	if err := n.runs.Outcomes.Close(ctx); err != nil {
-		n.cfg.Logger.Debug("the hub has not taken the outcomes of durable runs' commands", "err", err)
+		n.cfg.Logger.Debug("the hub has not accepted the outcomes of durable runs' commands", "err", err)
 	}
 }
 

@@ -25,8 +25,8 @@ import (
 )
 
 // ErrSealed means that a node lacks a key of [Config.EncryptionKeys]: it cannot read a value, or would have had to
-// send one unsealed. It comes with [ErrInvalid] or [ErrNoNode] if nothing was sent. From a future it means that the
-// run or task has ended, and that a node with the key can read how.
+// send one unencrypted. The error also matches [ErrInvalid] or [ErrNoNode] if nothing was sent. From a future it means
+// that the run or task has ended, and that a node with the key can read the outcome.
 var ErrSealed = fault.ErrSealed
 
 // EncryptionKeys returns the keys that live nodes have or that the ledger's runs, tasks and schedules need, sorted by
@@ -149,7 +149,7 @@ func (c keyCensus) addSchedules(ctx context.Context, n *Node, executor, name str
 
 			s, err := taskqueue.ParseSchedule(name, listed.Whole)
 			if err != nil {
-				return fmt.Errorf("the key of schedule %q cannot be told: the hub is of another release: %w", name, err)
+				return fmt.Errorf("the key of schedule %q cannot be determined: the hub runs another release: %w", name, err)
 			}
 			for _, key := range c.ofLabels(s.Spec.Labels) {
 				key.Schedules++
@@ -159,10 +159,10 @@ func (c keyCensus) addSchedules(ctx context.Context, n *Node, executor, name str
 	return nil
 }
 
-// ResealRuns seals the unfinished durable runs that have another key, or none, with the first key of n. It wakes
-// none of them, and leaves out those that a node works on. It can be interrupted, and called again at any time.
+// ResealRuns encrypts the unfinished durable runs that have another key, or none, with the first key of n. It wakes
+// none of them, and skips those that a node is working on. It can be interrupted, and called again at any time.
 //
-// A run is also sealed anew whenever a node takes it, so ResealRuns is for runs that wait for long.
+// A run is also re-encrypted whenever a node takes it, so ResealRuns is for runs that wait a long time.
 func (n *Node) ResealRuns(ctx context.Context) (record.Resealed, error) {
 	return n.durableRuns.ResealAll(ctx)
 }

@@ -23,7 +23,7 @@ var (
 	ErrLeft = fault.ErrLeft
 
 	// ErrOverloaded means that too many commands are in flight to the target, that the hub's disk
-	// is full, that a hub is near its memory limit, or that the hub has no room to keep another durable
+	// is full, that a hub is near its memory limit, or that the hub has no space to keep another durable
 	// run or task after its end. The command never ran; try again later.
 	ErrOverloaded = fault.ErrOverloaded
 
@@ -53,8 +53,8 @@ var (
 	// ErrRefused means that the hub, or a handler of [NodeJoin], refused to let the node join.
 	ErrRefused = fault.ErrRefused
 
-	// ErrSuspended means that a durable run goes on later, or on another node. It is no failure. The
-	// methods of [Run] return it, and the handler must then return at once, without cleaning up.
+	// ErrSuspended means that a durable run resumes later, or on another node. It is not a failure. The
+	// methods of [Run] return it, and the handler must then return immediately, without cleaning up.
 	ErrSuspended = fault.ErrSuspended
 )
 
@@ -136,7 +136,7 @@ func (e *RemoteError) Unwrap() error {
 	return e.trace
 }
 
-// A RegisteredError is an error whose value travels with a failure, so that [errors.As] finds it on any node: in the
+// A RegisteredError is an error whose value is sent with a failure, so that [errors.As] finds it on any node: in the
 // error of a call, step, run or task, and also when a durable handler is called again. A type registers itself by
 // its method:
 //
@@ -157,7 +157,7 @@ type RegisteredError interface {
 }
 
 // A PlanError is returned by [Run.Do] for a plan that failed or was cancelled. It wraps [ErrSuspended] if the plan
-// only goes on later.
+// is only suspended, and resumes later.
 type PlanError struct {
 	Plan       string // the name of the plan
 	Step       string // the first step that failed; empty if the plan was cancelled first

@@ -16,7 +16,7 @@ import (
 func isHubEvent(kind string) bool { return kind == NodeJoin || kind == NodeLost }
 
 func hubEventError(kind string) error {
-	return fmt.Errorf("%w: %s is the hub's to raise", ErrInvalid, kind)
+	return fmt.Errorf("%w: %s can be raised only by the hub", ErrInvalid, kind)
 }
 
 // refuseHubEvent refuses the command of a confined node. It is separate to keep the stack frame of

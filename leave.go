@@ -26,13 +26,13 @@ const (
 	briefTimeout = time.Second
 )
 
-// Leave ends the node in order. It stops accepting new work, and waits for the work in flight until
+// Leave shuts the node down gracefully. It stops accepting new work, and waits for the work in flight until
 // ctx ends. It cancels what remains. Then it cancels and awaits the functions that hold a lock, permits,
-// a leadership or a Once, lets the operations on shared objects have their answers, and only then ends
+// a leadership or a Once, waits for the responses to operations on shared objects, and only then ends
 // its session with the hub. So no lock has two holders, and no item of a queue or a space is lost.
 //
 // Leave may take a few seconds longer than ctx allows. A function that ignores its context cannot
-// delay it for ever: docs/reference/hubs.md has the steps and their times. The error says what was
+// delay it indefinitely: docs/reference/hubs.md has the steps and their times. The error says what was
 // abandoned. What such a function holds stays taken until the session has expired, as after a kill.
 // That includes a function that has itself called Leave.
 //
@@ -260,7 +260,7 @@ func (n *Node) settle(ctx context.Context, hubAnswers bool) {
 	ctx, cancel := stopContext(ctx)
 	defer cancel()
 	if takes := n.api.Ledger.Settle(ctx, patience); takes > 0 { // their callers get the error
-		n.cfg.Logger.Warn("left before the hub had answered all takes; their items may be lost", "takes", takes)
+		n.cfg.Logger.Warn("left before the hub had responded to all takes; their items may be lost", "takes", takes)
 	}
 }
 

@@ -26,7 +26,7 @@ import (
 // The nodes that handle the event or action decide its limits, so a caller need not know them. While these nodes
 // disagree, as during a deploy, the strictest value of each limit counts.
 type Limits struct {
-	// Concurrency is how many there may be at once.
+	// Concurrency is how many may run concurrently.
 	Concurrency int
 
 	// Rate is how many may start in a second, evenly spread. No second has more starts, wherever it begins. A rate

@@ -14,7 +14,7 @@ import (
 
 // FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
 // remembers its last 1,000 runs, up to 32 MiB. Durable runs are kept for [Event.Retain]
-// after their end. If the hub or a node that may have the run does not answer, the error is
+// after their end. If the hub or a node that may have the run does not respond, the error is
 // [ErrUnknown].
 func (n *Node) FindRun(ctx context.Context, id record.RunID) (record.Run, error) {
 	rec, err := n.finder().Find(ctx, id)
@@ -106,7 +106,7 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 	return record.RunID(f.ID), n.durableRuns.Fork(ctx, f)
 }
 
-// TerminateRun ends a durable run and its children at once, and undoes nothing. The caller must give a
+// TerminateRun ends a durable run and its children immediately, and undoes nothing. The caller must give a
 // reason, and is responsible for whatever the runs leave behind.
 func (n *Node) TerminateRun(ctx context.Context, id record.RunID, reason string) error {
 	return n.durableRuns.Terminate(ctx, string(id), reason)

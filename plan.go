@@ -263,7 +263,7 @@ func (p *Plan) validate(n *Node, run *runs.Run) error {
 			faults = append(faults, fmt.Errorf("step %s: %w", s.Name, fault.InputAbove(broker.MaxObject, s.Kind, len(s.Input))))
 		}
 		if (s.Target.Name == "" || s.Target.Name == n.name) && !n.placement.Known(s.Kind) && !absent.mayReturn(n, run, s) {
-			faults = append(faults, fmt.Errorf("step %s: %w: nobody handles %q", s.Name, ErrNoNode, s.Kind))
+			faults = append(faults, fmt.Errorf("step %s: %w: no node handles %q", s.Name, ErrNoNode, s.Kind))
 		}
 		if s.Event {
 			s.Durable = absent.isDurable(n, run, s)

@@ -10,11 +10,11 @@ import (
 	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
-// Progress reports how far the action that runs with ctx has come, in a step, a call or a task. The report is a
+// Progress reports the progress of the action that runs with ctx, in a step, a call or a task. The report is a
 // sign of life for [Action.Heartbeat], operators see it, and the next attempt gets it from [LastProgress].
 //
 // An attempt that reports a new value is taken to have advanced, so the nodes that were lost before it no longer
-// count: see [Action.Idempotent]. An action that always begins anew should report a constant.
+// count: see [Action.Idempotent]. An action that always restarts from the beginning should report a constant.
 //
 // Progress may be called often. It encodes v and waits for nothing, and only some of the reports are sent while
 // the attempt runs. Outside an action it does nothing. In an Undo it is only a sign of life.
@@ -44,7 +44,7 @@ func Progress[T any](ctx context.Context, v T) error {
 // loss of a node it is a recent one, so the work that follows the value may have been done already.
 //
 // The error wraps [ErrInvalid] if the value does not fit v, as after a field was renamed. The action may then
-// begin anew. If it returns the error instead, and is idempotent or marks the error as [Clean], a durable task or the
+// start over. If it returns the error instead, and is idempotent or marks the error as [Clean], a durable task or the
 // step of a durable run goes to a node whose type fits, or is parked.
 func LastProgress[T any](ctx context.Context, v *T) (found bool, err error) {
 	if v == nil {

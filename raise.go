@@ -32,9 +32,9 @@ import (
 //
 // A durable event is raised in the ledger, and Raise returns once it is stored there. The first
 // node that can handle it will. The handling nodes announce that an event is durable, so e itself
-// need not have Durable set. [ErrUnknown] means that the ledger has not answered: raise the event
-// again with the same [ID]. [ErrOverloaded] means that the hub has no room for the run. If n leaves
-// a cluster, the run goes on, and the future's error wraps both ErrUnknown and [ErrLeft]: use
+// need not have Durable set. [ErrUnknown] means that the ledger has not responded: raise the event
+// again with the same [ID]. [ErrOverloaded] means that the hub has no space for the run. If n leaves
+// a cluster, the run continues, and the future's error wraps both ErrUnknown and [ErrLeft]: use
 // [Event.Find] on another node.
 //
 // While n leaves, the event goes to another node that handles it. If there is none, n still runs it

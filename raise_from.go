@@ -18,7 +18,7 @@ import (
 //
 //	id, err := Delivery.RaiseFrom(ctx, r, order, distgear.Delay(time.Hour))
 //
-// The new run is no child of r. It goes on when r ends or is cancelled, and a rollback of r does not undo it. It has
+// The new run is not a child of r. It continues when r ends or is cancelled, and a rollback of r does not undo it. It has
 // the [Key] of r unless the options, which are those of [Event.Raise], give another. The input may have [MaxPayload]
 // bytes. As with a plan, a handler that is called again must pass an equal input and, apart from [Delay], equal options.
 //
@@ -32,7 +32,7 @@ func (e *Event[In, Out]) RaiseFrom(ctx context.Context, r *Run, in In, opts ...R
 
 	o, err := parseRaiseOptions(opts)
 	if !r.inner.Durable() {
-		err = errors.Join(err, fmt.Errorf("RaiseFrom is for durable runs, and run %s is none: use Raise", r.ID()))
+		err = errors.Join(err, fmt.Errorf("RaiseFrom is for durable runs, and run %s is not durable: use Raise", r.ID()))
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)

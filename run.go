@@ -31,7 +31,7 @@ func (r *Run) Key() string { return r.inner.Key() }
 func (r *Run) Node() *Node { return r.node }
 
 // Version returns the [Event.Version] of the handler that began the run, whichever version handles
-// it now. With it a changed handler can serve both the runs under way and new ones:
+// it now. With it a changed handler can serve both the runs in progress and new ones:
 //
 //	Version: 1,
 //	On: func(ctx context.Context, r *distgear.Run, o Order) (Receipt, error) {
@@ -55,7 +55,7 @@ func (r *Run) Version() int { return r.inner.Version() }
 // decides; see [Node.ResolveUndo].
 //
 // A durable run whose plan only waits, for a child, a worker or the next attempt, is suspended as in
-// [Run.Sleep]. The PlanError then wraps [ErrSuspended], and the handler must return at once. A plan of a durable
+// [Run.Sleep]. The PlanError then wraps [ErrSuspended], and the handler must return immediately. A plan of a durable
 // run may have 250,000 steps and 64 MiB of inputs, and 1 GiB more in inputs above 1 MB; a larger one is invalid.
 func (r *Run) Do(ctx context.Context, p *Plan) error {
 	n := r.node
@@ -106,15 +106,15 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 }
 
 // Sleep waits for d, counted from when the run first reached this call. A later version of the handler can
-// extend a sleep that is not over, but not shorten it. A durable run sleeps until the year 2262 at the longest.
+// extend a sleep that is not over, but not shorten it. A durable run sleeps until the year 2262 at the latest.
 //
 // A durable run that does nothing but wait for more than a second is suspended, and occupies no
-// node. Sleep then returns [ErrSuspended], on which the handler must return at once. The handler is
+// node. Sleep then returns [ErrSuspended], on which the handler must return immediately. The handler is
 // called again when the time has come. [Run.Receive] and [Run.Approve] suspend a run in the same
 // way.
 //
 // A durable run records the deadline of a context when the context is first passed to Sleep, Receive,
-// Approve or Do. If the handler is called again before that, [context.WithTimeout] starts anew. For
+// Approve or Do. If the handler is called again before that, [context.WithTimeout] restarts. For
 // a deadline that includes earlier waits, count from [Run.Now]:
 //
 //	limited, cancel := context.WithDeadline(ctx, r.Now().Add(time.Hour))

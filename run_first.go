@@ -24,7 +24,7 @@ func (r *Run) SleepUntil(ctx context.Context, t time.Time) error { return r.inne
 // A branch may run steps, sleep and wait for signals, and must pass its own context to these calls. It ends with the
 // last of them, even if that fails. A branch that makes no such call and returns nil makes First fail with [ErrInvalid].
 //
-// A losing branch is cancelled like a run: its plan that is under way is undone if it has Rollback, and what it had
+// A losing branch is cancelled like a run: its running plan is undone if it has Rollback, and what it had
 // finished stays done. It takes no signal once another branch has ended. Use only the results of the winner.
 //
 // First returns -1 if it fails itself, as with [ErrSuspended]. A panic in a branch continues in the caller.

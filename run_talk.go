@@ -19,8 +19,8 @@ import (
 // SetStatus publishes v as the run's status: [Node.FindRun] and [Node.WatchRun] return it as JSON, also while no
 // node owns the run, and after its end. It returns [ErrInvalid] if v cannot be encoded in 16 KiB.
 //
-// SetStatus does not wait, and adds nothing to the journal. The latest status of a durable run travels with
-// the run's next entry, or by itself after 100ms. When the handler is called again, the calls that it has made
+// SetStatus does not wait, and adds nothing to the journal. The latest status of a durable run is sent with
+// the run's next entry, or separately after 100ms. When the handler is called again, the calls that it has made
 // before change nothing. They are recognized by their count, so the handler should make the same calls each time.
 func (r *Run) SetStatus(v any) error {
 	b, err := encodeWithin("status", v, runs.MaxStatus)
@@ -90,7 +90,7 @@ func (m *Message) Decode(v any) error {
 	return m.run.decodeSignal(&m.inner, v)
 }
 
-// Reply answers the caller of [Node.AskRun] with v, which may be nil. The handler may reply at any time before
+// Reply responds to the caller of [Node.AskRun] with v, which may be nil. The handler may reply at any time before
 // it returns, and need not know whether a caller waits. Only the first reply to a message counts.
 //
 // Reply does not wait: the hub stores the reply together with all that the run has done before. It returns
@@ -104,7 +104,7 @@ func (m *Message) Reply(v any) error {
 	return err
 }
 
-// Fail is [Message.Reply] with an error, which the caller gets as a [*RemoteError]. The run goes on.
+// Fail is [Message.Reply] with an error, which the caller gets as a [*RemoteError]. The run continues.
 func (m *Message) Fail(err error) error {
 	if err == nil {
 		return fmt.Errorf("%w: Fail needs an error: use Reply", ErrInvalid)
@@ -113,12 +113,12 @@ func (m *Message) Fail(err error) error {
 }
 
 // Continue returns an error for the handler of a durable run to return. The run then begins its next round:
-// the handler is called with the input in and an empty journal. So a run can go on for ever.
+// the handler is called with the input in and an empty journal. So a run can continue indefinitely.
 //
 //	return State{}, r.Continue(next)
 //
-// The run keeps its ID, its status and its pending signals, and futures and a parent go on waiting for its end.
-// [Event.Timeout] and [Run.Version] start anew, and the keys of steps differ from those of earlier rounds.
+// The run keeps its ID, its status and its pending signals, and futures and a parent keep waiting for its end.
+// [Event.Timeout] and [Run.Version] are reset, and the keys of steps differ from those of earlier rounds.
 //
 // A round that has continued is final. No cancellation, parent or fork undoes or repeats its plans, and messages
 // that it has not replied to get [ErrNoReply]. A run that is cancelled ends instead of continuing.
@@ -136,7 +136,7 @@ func (r *Run) Continue(in any) error {
 }
 
 // Round returns how many rounds the run has had before this one: see [Run.Continue]. A run that a [Signal] has
-// raised under the ID of an ended one goes on counting.
+// raised under the ID of an ended one continues the count.
 func (r *Run) Round() int { return int(r.inner.Round()) }
 
 // continuation returns the Continuation of r in the error of its handler, if there is one, or else the error.

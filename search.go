@@ -60,7 +60,7 @@ func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(re
 	return sum, n.notFoundOrLeft(err)
 }
 
-// RetryRun makes a run go on under its ID. A parked run is adopted, unless that could repeat or pass over a step
+// RetryRun resumes a run under its ID. A parked run is adopted, unless that could repeat or skip a step
 // that was sent. A stuck step is tried again. A durable run that has failed runs again from its failed plan: it
 // keeps the steps that are still done, and repeats those that failed or were undone. [Event.Find] and a repeated
 // raise then get the new result.

@@ -17,7 +17,7 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// ErrNoReply means that a run has had the signal of [Node.AskRun], and will not reply to it. The run may have
+// ErrNoReply means that a run has received the signal of [Node.AskRun], and will not reply to it. The run may have
 // acted on the signal.
 var ErrNoReply = durable.ErrNoReply
 
@@ -125,7 +125,7 @@ func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
 // AskRun sends a signal to a durable run, waits for [Message.Reply], and decodes the value into reply. If reply
 // is nil, the value is discarded. The wait outlasts the loss of the run's node and of the hub.
 //
-// If the signal has an ID that the run has had, AskRun sends nothing, and returns the reply to the first one.
+// If the signal has an ID that the run has already received, AskRun sends nothing, and returns the reply to the first one.
 // The hub keeps a reply for [Event.Retain].
 //
 // The error is a [*RemoteError] if the handler has called [Message.Fail]. It is [ErrNoReply] if the run has ended

@@ -42,7 +42,7 @@
 //
 // If a function of a source returns an error, panics or exceeds its time, nothing
 // is changed. The offer stays on the agenda as failed until [Board.Resume], a further
-// event that takes its place, or the retraction of its hypothesis. The other offers go on.
+// event that takes its place, or the retraction of its hypothesis. The other offers continue.
 package blackboard
 
 import (
@@ -216,7 +216,7 @@ func (b *Board) Pause(ctx context.Context) error { return b.order(ctx, Paused, "
 func (b *Board) Step(ctx context.Context) error { return b.order(ctx, Stepped, "") }
 
 // Resume ends a pause or a stop, and gives failed offers another try. After a stop,
-// the budgets of steps and time begin anew.
+// the budgets of steps and time are reset.
 func (b *Board) Resume(ctx context.Context) error { return b.order(ctx, Resumed, "") }
 
 // Stop stops the board: no offer starts, and Run returns when the actions that run
@@ -238,7 +238,7 @@ func (b *Board) order(ctx context.Context, kind Kind, note string) error {
 }
 
 // Destroy deletes the board with its agenda and trace. End all calls of Run and
-// Serve first: one that goes on fails with shared.ErrDestroyed, and may leave parts
+// Serve first: one that is still running fails with shared.ErrDestroyed, and may leave parts
 // behind. Destroy is not atomic; after an error, call it again.
 //
 // Give the next board another name: on other nodes that have used this one, some

@@ -48,7 +48,7 @@ func (id *ID) UnmarshalText(text []byte) error {
 	step, stepErr := strconv.ParseUint(before, 10, 54)
 	post, postErr := strconv.Atoi(after)
 	if stepErr != nil || postErr != nil || post < 1 || post > maxStepChanges {
-		return invalidf("%q is no ID of a hypothesis, such as 17.2", text)
+		return invalidf("%q is not a hypothesis ID, such as 17.2", text)
 	}
 
 	*id = newID(step, post)
@@ -92,7 +92,7 @@ func withValue[T, U any](h *Hypothesis[T], value U) Hypothesis[U] {
 func decodeHypothesis[T any](h *rawHypothesis) (Hypothesis[T], error) {
 	value, err := codec.For[T]().FromJSON(h.Value)
 	if err != nil {
-		return Hypothesis[T]{}, invalidf("hypothesis %v at level %q is no %T: %w", h.ID, h.Level, value, err)
+		return Hypothesis[T]{}, invalidf("hypothesis %v at level %q is not a %T: %w", h.ID, h.Level, value, err)
 	}
 	return withValue(h, value), nil
 }
@@ -132,7 +132,7 @@ func faultsOf(h *rawHypothesis) (faults []string) {
 	require(!slices.Contains(h.Support, h.ID), "it rests on itself")
 	require(len(h.Place) <= maxDimensions, "its place has %d dimensions: at most %d", len(h.Place), maxDimensions)
 	for _, in := range h.Place {
-		require(-maxCoordinate <= in.From && in.From <= in.To && in.To <= maxCoordinate, "its place from %v to %v is no interval within ±%v", in.From, in.To, maxCoordinate)
+		require(-maxCoordinate <= in.From && in.From <= in.To && in.To <= maxCoordinate, "its place from %v to %v is not an interval within ±%v", in.From, in.To, maxCoordinate)
 	}
 
 	size := encodedSize(h)
@@ -140,7 +140,7 @@ func faultsOf(h *rawHypothesis) (faults []string) {
 
 	if h.Level == string(Strategies) {
 		s, err := decodeHypothesis[Strategy](h)
-		require(err == nil && s.Value.Weight >= 0, "it is no Strategy with a weight of 0 or more")
+		require(err == nil && s.Value.Weight >= 0, "it is not a Strategy with a weight of 0 or more")
 	}
 	return faults
 }
@@ -207,7 +207,7 @@ func (l Level[T]) Post(tx *Tx, h Hypothesis[T]) ID {
 }
 
 // Change replaces the hypothesis h.ID of the level with h. If they are equal, there
-// is no event. The transaction fails if the level has no such hypothesis. Fields of
+// is not an event. The transaction fails if the level has no such hypothesis. Fields of
 // the value that T lacks, because another version of the program wrote them, stay.
 func (l Level[T]) Change(tx *Tx, h Hypothesis[T]) {
 	old, err := tx.load(h.ID)

@@ -66,7 +66,7 @@ func newQuery[T any](level string, filters []Filter) (q query, predicates []func
 		case predicate != nil:
 			predicates = append(predicates, predicate)
 		case f.narrow == nil:
-			return q, nil, invalidf("a filter for level %q is empty, or is no Where with a %T", level, predicate)
+			return q, nil, invalidf("a filter for level %q is empty, or is not a Where with a %T", level, predicate)
 		case slices.ContainsFunc(filters[:i], func(other Filter) bool { return other.kind == f.kind }):
 			return q, nil, invalidf("a search at level %q has %s twice", level, f.kind)
 		default:

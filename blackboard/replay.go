@@ -11,7 +11,7 @@ import (
 // replayAttempts is how often Replay reads a trace that loses its oldest records meanwhile.
 const replayAttempts = 5
 
-// Replay builds the hypotheses of b anew on the board to, step by step, as they were at the record
+// Replay rebuilds the hypotheses of b on the board to, step by step, as they were at the record
 // upTo of the trace; 0 means the latest. A step counts if its Done is not after upTo. The board to
 // must not have been used, and may be on another node, such as one that is alone in a debugger. It
 // gets the same IDs, and no trace and no agenda.

@@ -43,7 +43,7 @@ type Config struct {
 	// something has changed that it has read. Nil means none.
 	Until func(tx *Tx) (bool, error)
 
-	// MaxSteps stops the board when so many offers are done. Zero means no limit.
+	// MaxSteps stops the board when this many offers are done. Zero means no limit.
 	MaxSteps int
 
 	// MaxTime stops the board when it has worked so long, and interrupts the actions that
@@ -79,7 +79,7 @@ func (c *Config) validate() error {
 		for _, t := range s.On {
 			faults = append(faults, checkName("level", t.Level))
 			if !t.Kind.isEvent() {
-				faults = append(faults, invalidf("source %q waits for %q, which is no event of a hypothesis", s.Name, t.Kind))
+				faults = append(faults, invalidf("source %q waits for %q, which is not an event of a hypothesis", s.Name, t.Kind))
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func (c *Config) fingerprint() string {
 }
 
 // Run works on the board, together with all other nodes that do, until the board is
-// quiescent or stopped. It goes on during a pause. It returns the status at the end, with
+// quiescent or stopped. It does not return during a pause. It returns the status at the end, with
 // ErrFailed if offers have failed. For other errors see [Board.Serve].
 func (b *Board) Run(ctx context.Context, cfg Config) (Status, error) {
 	var status Status

@@ -130,7 +130,7 @@ func TestUpdate_BadInputChangesNothing(t *testing.T) {
 			"bytes: at most 16384":        func(tx *Tx) { Level[string]("s").Post(tx, Hypothesis[string]{Value: large.Value + large.Value}) },
 			"weight of 0 or more":         func(tx *Tx) { Strategies.Post(tx, Hypothesis[Strategy]{Value: Strategy{Weight: -1}}) },
 			"is no string":                func(tx *Tx) { _, _, _ = Level[string](inputs).Get(tx, first) },
-			"is no Where with":            finding(Where(func(Hypothesis[string]) bool { return true })),
+			"is not a Where with":         finding(Where(func(Hypothesis[string]) bool { return true })),
 			"filter for level":            finding(Filter{}),
 			"WithKey twice":               finding(WithKey("a"), WithKey("b")),
 			"has the region [{NaN 1}]":    finding(Overlapping(Span(math.NaN(), 1))),

@@ -11,7 +11,7 @@
 //	err := ex.Work(ctx, 8, Render)                         // elsewhere, or here: until ctx ends
 //
 // In a process that is alone, an executor without a call of [Executor.Work] runs its tasks itself,
-// as many at once as there are processors. In a cluster it needs workers: a task waits until some
+// up to one per processor at a time. In a cluster it needs workers: a task waits until some
 // worker offers its action. The queue leases tasks to workers that have free slots, which balances
 // the load. Workers may come and go at any time.
 //
@@ -70,7 +70,7 @@ import (
 
 // Errors that executors return.
 var (
-	// ErrFull means that the executor is at its Capacity, or has no room to keep another result for
+	// ErrFull means that the executor is at its Capacity, or has no space to keep another result for
 	// Retain. The task was not accepted.
 	ErrFull = tasks.ErrFull
 
@@ -107,7 +107,7 @@ type Config struct {
 	Refuse bool
 
 	Rate        float64 // attempts that may start per second; zero means no limit
-	Concurrency int     // attempts at once, over all workers; zero means no limit
+	Concurrency int     // concurrent attempts, over all workers; zero means no limit
 	KeyRate     float64 // as Rate, for the tasks of each Key
 
 	// KeyConcurrency is as Concurrency, for the tasks of each Key. With 1 they run in their order: a task
@@ -120,10 +120,10 @@ type Config struct {
 
 	// Retain is how long the result of a task with an ID is kept; zero means 1 min. No result is
 	// forgotten early. With 2 000 000 results, an executor that is not durable treats a new ID as
-	// beyond Capacity. A durable one returns ErrFull when its hub has no room for more.
+	// beyond Capacity. A durable one returns ErrFull when its hub has no space for more.
 	Retain time.Duration
 
-	// RetainFailed is Retain for a durable task that has failed for good or has missed its Deadline,
+	// RetainFailed is Retain for a durable task that has failed permanently or has missed its Deadline,
 	// so that an operator can still find and retry it; zero means 7 days, or Retain if that is
 	// longer. Until then its ID makes no new task. It needs feature level 11.
 	RetainFailed time.Duration
@@ -241,7 +241,7 @@ const detachTimeout = time.Second
 // Name returns the executor's name.
 func (e *Executor) Name() string { return e.name }
 
-// Work runs tasks of the given actions on this node, up to concurrency at once, until ctx ends. A
+// Work runs tasks of the given actions on this node, up to concurrency at a time, until ctx ends. A
 // concurrency of 0 means the number of processors.
 //
 // When ctx ends, Work gives back the tasks that have not started and waits up to Config.Grace for
@@ -276,7 +276,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 		e.api.Names.Add(a, false)
 		for _, kind := range nodeapi.KindsOf(a) {
 			if handlers[kind] != nil {
-				faults = append(faults, fmt.Errorf("action %q is there twice", kind))
+				faults = append(faults, fmt.Errorf("action %q is listed twice", kind))
 			}
 			handlers[kind] = a
 			e.rememberAction(kind, a)
@@ -310,7 +310,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 	}
 
 	if running := w.Drain(ctx, e.cfg.grace()); running > 0 && err == nil {
-		err = fmt.Errorf("executor %q: %d tasks were cancelled and run all the same after %v: their actions do not heed their context", e.name, running, e.cfg.grace())
+		err = fmt.Errorf("executor %q: %d cancelled tasks are still running after %v: their actions ignore their context", e.name, running, e.cfg.grace())
 	}
 
 	detachCtx, cancel := context.WithTimeout(context.Background(), detachTimeout)

@@ -59,13 +59,13 @@ func (f *Future[Out]) Done() <-chan struct{} {
 	return f.job.Done()
 }
 
-// Cancel cancels the task without waiting for it. A task that has not started ends at once with
+// Cancel cancels the task without waiting for it. A task that has not started ends immediately with
 // [distgear.ErrCancelled]. A running task has its context cancelled, and ends when its action
 // returns. Cancel has no effect on a task that has ended.
 func (f *Future[Out]) Cancel() { f.core.queue.Cancel(&f.job) }
 
 // Progress returns the values that the action last passed to the function [Progress], or zeros
-// before the first report. A future from [Find] has them at once. A future from [Submit] with the
+// before the first report. A future from [Find] has them immediately. A future from [Submit] with the
 // ID of another process's task has them from the next report on.
 func (f *Future[Out]) Progress() (done, total int64) { return f.job.Progress() }
 

@@ -65,7 +65,7 @@ type Info struct {
 	Limits []LimitInfo `json:"limits,omitempty"`
 
 	// Failures counts the failed attempts that workers have reported. Only its growth is meaningful:
-	// the count may change when another hub answers, and begins again when a hub restarts.
+	// the count may change when another hub responds, and is reset when a hub restarts.
 	Failures uint64 `json:"failures,omitempty"`
 
 	// States counts the tasks that [Ops.Tasks] lists, by TaskInfo.State. An archived task counts for up to a minute
@@ -152,7 +152,7 @@ type Ops struct{ node *distgear.Node }
 func Operate(n *distgear.Node) Ops { return Ops{n} }
 
 // List yields the executors whose names begin with prefix, sorted by name. If a live node does not
-// answer, List yields the executors of the others, and then [distgear.ErrNoNode].
+// respond, List yields the executors of the others, and then [distgear.ErrNoNode].
 func (o Ops) List(ctx context.Context, prefix string) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		infos, err := o.list(ctx, prefix)
@@ -215,7 +215,7 @@ func timeAt(zero, ms int64) time.Time {
 // of each node, newest first within a queue. Durable tasks that the hub has archived follow the ledger's
 // others, the one that ended last first. A list has each task once, but a list that continues it with
 // TaskFilter.After may repeat a task that was archived meanwhile. The error is [ErrNoExecutor] for an unknown executor,
-// and [distgear.ErrInvalid] for an invalid filter. If a live node does not answer, the list ends with
+// and [distgear.ErrInvalid] for an invalid filter. If a live node does not respond, the list ends with
 // [distgear.ErrNoNode].
 func (o Ops) Tasks(ctx context.Context, executor string, f TaskFilter) iter.Seq2[TaskInfo, error] {
 	return func(yield func(TaskInfo, error) bool) {
@@ -263,7 +263,7 @@ func (o Ops) sourcesFrom(ctx context.Context, executor, place string) ([]taskSou
 	number, node, ok := strings.Cut(place, "@")
 	after, valid := tasks.CursorAt(number)
 	if place != "" && (!ok || !valid || after != number && node != "") { // only the ledger has an archive
-		return nil, fmt.Errorf("%w: after %q: want the place of a task, as the page before told it", distgear.ErrInvalid, place)
+		return nil, fmt.Errorf("%w: after %q: want the place of a task, as returned with the previous page", distgear.ErrInvalid, place)
 	}
 	infos, err := o.queuesOf(ctx, executor)
 
@@ -314,7 +314,7 @@ func (s taskSource) pages(ctx context.Context, n *distgear.Node, q tasks.Query) 
 			switch {
 			case err != nil:
 			case len(silent) > 0:
-				err = fmt.Errorf("%w: node %s does not answer", distgear.ErrNoNode, s.node)
+				err = fmt.Errorf("%w: node %s does not respond", distgear.ErrNoNode, s.node)
 			case len(answers) == 0:
 				return // the node is gone, and its queue with it
 			case answers[0].Error != "":
@@ -405,7 +405,7 @@ func valueToJSON(b []byte) json.RawMessage {
 
 	v, err := codec.ToJSON(b) // binary data becomes base64
 	if err != nil || !json.Valid(v) {
-		return jsonString(fmt.Sprintf("(%d bytes that are no JSON)", len(b)))
+		return jsonString(fmt.Sprintf("(%d bytes that are not JSON)", len(b)))
 	}
 	return v
 }

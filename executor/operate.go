@@ -17,7 +17,7 @@ import (
 
 // Task returns a task of an executor, including its history and its input or result. The error is
 // [ErrNoExecutor] or [ErrNoTask] if either does not exist, and [distgear.ErrNoNode] if a node that may
-// have the task does not answer.
+// have the task does not respond.
 func (o Ops) Task(ctx context.Context, executor string, id TaskID) (TaskInfo, error) {
 	infos, incomplete := o.queuesOf(ctx, executor)
 	if len(infos) == 0 {
@@ -53,7 +53,7 @@ func (o Ops) Task(ctx context.Context, executor string, id TaskID) (TaskInfo, er
 	return TaskInfo{}, fmt.Errorf("%w: %q of executor %q%s", ErrNoTask, id, executor, didYouMean(string(id), ids))
 }
 
-// Cancel cancels a task. A waiting task ends at once, a running one when its action returns. The
+// Cancel cancels a task. A waiting task ends immediately, a running one when its action returns. The
 // error is [ErrState] if the task has already ended.
 func (o Ops) Cancel(ctx context.Context, executor string, id TaskID) error {
 	return o.changeTask(ctx, executor, id, tasks.CancelTask, "")
@@ -117,7 +117,7 @@ func taskIsRunError(id TaskID, verb uint64) error {
 	instead := fmt.Sprintf("`distgear runs cancel %s` (Node.CancelRun) ends it, and undoes what it did as its plans say", id)
 	switch verb {
 	case tasks.RetryTask:
-		instead = fmt.Sprintf("`distgear runs adopt %s` (Node.AdoptRun) lets a parked one go on, `distgear runs fork %s STEP` (Node.ForkRun) raises one that has ended again, from a step on", id, id)
+		instead = fmt.Sprintf("`distgear runs adopt %s` (Node.AdoptRun) resumes a parked run, `distgear runs fork %s STEP` (Node.ForkRun) repeats an ended run from a step", id, id)
 	case tasks.ParkTask:
 		instead += "; `distgear executors pause " + eventsExecutor + "` keeps all durable events from being started"
 	}
@@ -166,9 +166,9 @@ func (o Ops) sendRequest(ctx context.Context, node cluster.NodeName, req *tasks.
 	case err != nil:
 		return err
 	case len(silent) > 0:
-		return fmt.Errorf("%w: node %s did not answer", distgear.ErrUnknown, node)
+		return fmt.Errorf("%w: node %s did not respond", distgear.ErrUnknown, node)
 	case len(answers) == 0 || req.ID != "" && len(answers[0].Page.Tasks) == 0:
-		return fmt.Errorf("%w: %q of executor %q: it is over, and forgotten", ErrNoTask, req.ID, req.Executor)
+		return fmt.Errorf("%w: %q of executor %q: it has ended, and is not retained", ErrNoTask, req.ID, req.Executor)
 	case answers[0].Error != "":
 		return fmt.Errorf("%w: node %s: %s", distgear.ErrRefused, node, answers[0].Error)
 	}
@@ -178,7 +178,7 @@ func (o Ops) sendRequest(ctx context.Context, node cluster.NodeName, req *tasks.
 // Pause keeps the tasks of an executor from starting until [Ops.Resume]; running tasks continue.
 // It affects the queue in the ledger and the queues that nodes have in memory now. The reason is
 // shown to operators; empty means "paused". The error is [ErrNoExecutor] for an unknown executor.
-// If a live node does not answer, the other queues are paused, and the error is [distgear.ErrUnknown].
+// If a live node does not respond, the other queues are paused, and the error is [distgear.ErrUnknown].
 func (o Ops) Pause(ctx context.Context, executor, reason string) error {
 	if reason == "" {
 		reason = "paused"
@@ -260,7 +260,7 @@ func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool)
 		Name: t.Action, Idempotent: t.Idempotent, Retries: t.Retries, Backoff: t.Backoff, Timeout: t.Timeout,
 		// Do is called only in a process that is alone and has no worker.
 		Do: func(context.Context, json.RawMessage) (json.RawMessage, error) {
-			return nil, distgear.Permanent(distgear.Clean(fmt.Errorf("%w: nobody works on %q for executor %q: call Work with it", distgear.ErrNoNode, t.Action, executor)))
+			return nil, distgear.Permanent(distgear.Clean(fmt.Errorf("%w: no worker offers %q for executor %q: call Work with it", distgear.ErrNoNode, t.Action, executor)))
 		},
 	}
 	if t.Timeout != 0 {

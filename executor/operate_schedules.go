@@ -65,7 +65,7 @@ func (o Ops) findSchedule(ctx context.Context, executor string, name ScheduleID)
 
 	for st, err := range querySchedules(ctx, o.node, executor, string(name)) {
 		if err == nil && len(st.Whole) == 0 {
-			err = fmt.Errorf("%w: the hub is of a version that does not tell what schedule %q submits", distgear.ErrRefused, name)
+			err = fmt.Errorf("%w: the hub runs a version that does not report what schedule %q submits", distgear.ErrRefused, name)
 		}
 		if err == nil {
 			s, err = taskqueue.ParseSchedule(st.Name, st.Whole)
@@ -112,7 +112,7 @@ func (o Ops) Unschedule(ctx context.Context, executor string, name ScheduleID) e
 }
 
 // PauseSchedule makes a schedule skip its times until [Ops.ResumeSchedule]. Skipped times are not
-// made up for. The error is [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
+// run later. The error is [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
 func (o Ops) PauseSchedule(ctx context.Context, executor string, name ScheduleID) error {
 	return o.pauseSchedule(ctx, executor, name, true)
 }

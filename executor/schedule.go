@@ -24,7 +24,7 @@ type Missed string
 
 // The policies for missed times.
 const (
-	CatchUp    Missed = ""     // one task makes up for all missed times
+	CatchUp    Missed = ""     // one task for all missed times
 	CatchUpAll Missed = "all"  // one task for each time of the last day, and one for all earlier times
 	LeaveOut   Missed = "none" // times more than a minute ago are skipped
 )
@@ -41,7 +41,7 @@ type Overlap string
 
 // The policies for overlap.
 const (
-	OverlapAllow   Overlap = ""        // the task is submitted all the same
+	OverlapAllow   Overlap = ""        // the task is submitted regardless
 	OverlapSkip    Overlap = "skip"    // the time gets no task
 	OverlapWait    Overlap = "wait"    // one task for all such times follows; with CatchUpAll, one for each
 	OverlapReplace Overlap = "replace" // the earlier task is cancelled, and the next follows when it has ended
@@ -58,7 +58,7 @@ func (v Overlap) set(o *options) {
 // name@time, with the time in ms since 1970, so a due time has one task and no leader is needed.
 //
 // Every replaces a schedule of the same name. A paused schedule stays paused. If when is unchanged,
-// the schedule makes up for the times that it has missed.
+// the schedule catches up on the times that it has missed.
 //
 // The syntax of when is that of schedule.EveryWith: a cron expression of five fields
 // ("30 9 * * mon-fri"), @hourly, @daily, @weekly, @monthly, @yearly, or @every and a duration.
@@ -107,7 +107,7 @@ func parseScheduleOptions(base *tasks.Spec, name ScheduleID, opts []TaskOption) 
 	if err := ids.Check("its name", string(name), maxName, ""); err != nil {
 		o.faults = append(o.faults, err)
 	}
-	o.faultIf(o.overlap.DropsTimes() && o.missed == CatchUpAll, "Overlap %q would drop the times that CatchUpAll makes up for: use OverlapWait", o.overlap)
+	o.faultIf(o.overlap.DropsTimes() && o.missed == CatchUpAll, "Overlap %q would drop the times that CatchUpAll catches up on: use OverlapWait", o.overlap)
 	o.faultIf(o.mapOnly, "Ahead and Ordered are for Map")
 	o.faultIf(o.id != "" || o.spec.NotBefore != 0 || o.spec.Deadline != 0, "ID, Delay and Deadline are for one task")
 	if len(o.faults) > 0 {
@@ -130,7 +130,7 @@ func (e *Executor) Unschedule(ctx context.Context, name ScheduleID) error {
 }
 
 // PauseSchedule makes a schedule skip its times until [Executor.ResumeSchedule]. Skipped times are
-// not made up for. The error is [ErrNoSchedule] for an unknown name.
+// not run later. The error is [ErrNoSchedule] for an unknown name.
 func (e *Executor) PauseSchedule(ctx context.Context, name ScheduleID) error {
 	return e.pauseSchedule(ctx, name, true)
 }

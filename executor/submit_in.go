@@ -16,7 +16,7 @@ import (
 //	id, err := executor.SubmitIn(ctx, box.Tx(tx), ex, Render, frame)
 //
 // [Find] finds the task once the executor has it: at the commit of a *shared.Tx, and shortly after that of an SQL
-// transaction. A [Delay] counts from this call. SubmitIn never waits for room: while the executor is full, a
+// transaction. A [Delay] counts from this call. SubmitIn never waits for capacity: while the executor is full, a
 // *shared.Tx fails with [ErrFull], and the row of an outbox waits.
 //
 // After an error the task is not part of the transaction, which should then be rolled back.

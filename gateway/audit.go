@@ -85,7 +85,7 @@ func (h *handler) keepAudit(r *http.Request, rec *auditRecord) {
 	defer cancel()
 
 	if err := h.backend.keepAudit(ctx, rec); err != nil {
-		h.cfg.Logger.WarnContext(ctx, "gateway: the ledger has not taken a record of the audit", "who", rec.Who, "path", rec.Path, "error", err)
+		h.cfg.Logger.WarnContext(ctx, "gateway: the ledger has not stored an audit record", "who", rec.Who, "path", rec.Path, "error", err)
 	}
 }
 

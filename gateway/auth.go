@@ -50,7 +50,7 @@ func (h *handler) authenticate(r *http.Request, ticket string) (client, *problem
 	p := refusal(http.StatusUnauthorized, "unauthorized", "this gateway needs Authorization: Bearer and its token")
 	switch certificate := clientCertificate(r); {
 	case ticket != "":
-		p.Detail = "the ticket is over, or of another gateway, or the request is no GET: POST /v1/tickets makes another"
+		p.Detail = "the ticket has expired or belongs to another gateway, or the request is not a GET: POST /v1/tickets makes another"
 	case certificate != nil && token == "":
 		if id, ok := table.ByCertificate(certificate); ok {
 			return client{Identity: id, table: table}, h.requireOwnPage(r)
@@ -76,13 +76,13 @@ func (h *handler) requireLocal(r *http.Request) *problem {
 	// those forwarded by a local proxy, and those of web pages in a local browser. A page may
 	// address the gateway directly (Origin), or by its own name resolved to loopback (Host).
 	if a, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && !a.IP.IsLoopback() {
-		return refusal(http.StatusForbidden, "forbidden", "a gateway without a token answers on loopback only; give it one (Config.Token)")
+		return refusal(http.StatusForbidden, "forbidden", "a gateway without a token serves only on loopback; give it one (Config.Token)")
 	}
 	if name := proxyHeader(r.Header); name != "" {
-		return refusal(http.StatusForbidden, "forbidden", "a gateway without a token does not answer what a proxy forwards (header "+name+"); give it one (Config.Token)")
+		return refusal(http.StatusForbidden, "forbidden", "a gateway without a token refuses requests that a proxy forwards (header "+name+"); give it one (Config.Token)")
 	}
 	if !isLoopbackHost(r.Host) {
-		return refusal(http.StatusForbidden, "forbidden", fmt.Sprintf("a gateway without a token answers for localhost only, not for Host %q", r.Host))
+		return refusal(http.StatusForbidden, "forbidden", fmt.Sprintf("a gateway without a token serves only localhost, not Host %q", r.Host))
 	}
 	return h.requireOwnPage(r)
 }

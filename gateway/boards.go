@@ -74,7 +74,7 @@ func (h *handler) findBoard(ctx context.Context, r *http.Request) (*blackboard.B
 
 // withBoardTimeout calls f. A hub that does not answer in time counts as unreachable.
 func withBoardTimeout[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, boardTimeout, fmt.Errorf("%w: the hub does not answer", distgear.ErrNoNode))
+	ctx, cancel := context.WithTimeoutCause(ctx, boardTimeout, fmt.Errorf("%w: the hub does not respond", distgear.ErrNoNode))
 	defer cancel()
 	return f(ctx)
 }

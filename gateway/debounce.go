@@ -25,7 +25,7 @@ func debounceParams(q url.Values) (*distgear.Debounce, *problem) {
 	}{{"quiet", &d.Quiet}, {"longest", &d.Longest}} {
 		var err error
 		if *param.value, err = durations.Parse(q.Get(param.name)); err != nil && q.Has(param.name) {
-			return nil, badRequest(fmt.Sprintf("%s=%s is no duration such as 5s", param.name, q.Get(param.name)))
+			return nil, badRequest(fmt.Sprintf("%s=%s is not a duration such as 5s", param.name, q.Get(param.name)))
 		}
 	}
 	return d, nil

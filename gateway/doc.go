@@ -17,20 +17,20 @@
 //
 // # Guarantees
 //
-// Every request is answered: with a result, with 202 and the ID of a run, or with a
+// Every request gets a response: a result, status 202 with the ID of a run, or a
 // problem document whose outcome says what is known: "never ran", "failed" or "unknown".
 // The gateway never repeats a request. A caller that repeats one after "unknown" should
 // use the same ID.
 //
-// A client that disconnects does not cancel its run. A run that was answered with 202 can
-// be looked up at once. Until an event that is not durable has begun, only the gateway
+// A client that disconnects does not cancel its run. After a 202 response, the run can
+// be looked up immediately. Until an event that is not durable has begun, only the gateway
 // that accepted it knows its run, and the run cannot be cancelled.
 //
 // # Security
 //
 // Without a token, only programs on the same machine are served: Listen refuses addresses
 // beyond loopback, and requests that a proxy forwarded or that a foreign web page sent are
-// answered with 403. A proxy that adds none of the usual headers cannot be recognized, so
+// refused with 403. A proxy that adds none of the usual headers cannot be recognized, so
 // a gateway behind a proxy needs a token.
 //
 // Beyond loopback, set Config.TLS, or mount the handler from [New] in a server with TLS.

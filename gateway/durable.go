@@ -172,7 +172,7 @@ func (h *handler) checkForkInput(ctx context.Context, id record.RunID) error {
 	case errors.Is(err, distgear.ErrNoRun): // the fork says so
 		return nil
 	case err == nil && isHubEvent(rec.Event):
-		return fmt.Errorf("%w: %s is the hub's to raise: fork run %s without an input", distgear.ErrInvalid, rec.Event, id)
+		return fmt.Errorf("%w: %s can be raised only by the hub: fork run %s without an input", distgear.ErrInvalid, rec.Event, id)
 	}
 	return err
 }

@@ -89,7 +89,7 @@ func parseRaiseQuery(r *http.Request, others ...string) (o raiseOptions, wait ti
 		}
 		var err error
 		if *d, err = durations.Parse(q.Get(name)); err != nil || *d < 0 {
-			p = badRequest(fmt.Sprintf("%s=%s is no duration such as 5s", name, q.Get(name)))
+			p = badRequest(fmt.Sprintf("%s=%s is not a duration such as 5s", name, q.Get(name)))
 		}
 	}
 	duration("wait", &wait)
@@ -122,7 +122,7 @@ func parseRaiseQuery(r *http.Request, others ...string) (o raiseOptions, wait ti
 // raiseDetached raises an event. The run continues even if the client disconnects.
 func (h *handler) raiseDetached(r *http.Request, event string, in json.RawMessage, o raiseOptions) (pendingRun, error) {
 	if isHubEvent(event) {
-		return nil, fmt.Errorf("%w: %s is the hub's to raise", distgear.ErrNoNode, event)
+		return nil, fmt.Errorf("%w: %s can be raised only by the hub", distgear.ErrNoNode, event)
 	}
 	return h.backend.raise(context.WithoutCancel(r.Context()), event, in, o)
 }

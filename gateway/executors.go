@@ -273,7 +273,7 @@ func (d *textDuration) UnmarshalJSON(b []byte) error {
 
 	v, err := durations.Parse(s)
 	if err != nil || v < 0 {
-		return fmt.Errorf("%q is no duration such as \"5s\"", s)
+		return fmt.Errorf("%q is not a duration such as \"5s\"", s)
 	}
 	*d = textDuration(v)
 	return nil

@@ -65,7 +65,7 @@ type Config struct {
 	// be read, [Listen] fails, and the handler of [New] logs that and accepts only Token.
 	Rights string
 
-	// TLS is a folder with ca.crt, tls.crt and tls.key, as "distgear certs" makes it. [Listen]
+	// TLS is a directory with ca.crt, tls.crt and tls.key, as "distgear certs" makes it. [Listen]
 	// then serves HTTPS, and follows changes of the files. Empty means HTTP. [New] ignores TLS,
 	// and takes the client certificates that the enclosing server has verified.
 	TLS string
@@ -131,13 +131,13 @@ func newHandler(b backend, cfg Config, quit <-chan struct{}) *handler {
 	if cfg.Rights != "" {
 		var err error
 		if h.rights, err = rights.Open(cfg.Rights, h.cfg.Logger); err != nil {
-			h.cfg.Logger.Error("gateway: nobody has the rights of the file", "error", err)
+			h.cfg.Logger.Error("gateway: the rights file cannot be used, so it grants no rights", "error", err)
 		}
 	}
 
 	for _, origin := range cfg.Origins {
 		if err := h.csrf.AddTrustedOrigin(origin); err != nil && origin != anyOrigin {
-			h.cfg.Logger.Warn("gateway: an origin is not allowed: it is none, such as https://ops.example", "origin", origin)
+			h.cfg.Logger.Warn("gateway: an origin is ignored because it is malformed: want one such as https://ops.example", "origin", origin)
 		}
 	}
 
@@ -308,7 +308,7 @@ func (h *handler) writeNoRoute(w http.ResponseWriter, r *http.Request) {
 		h.writeProblem(w, r, refusal(http.StatusMethodNotAllowed, "method-not-allowed", r.Method+" is not among "+allow))
 		return
 	}
-	h.writeProblem(w, r, refusal(http.StatusNotFound, "not-found", "no such path; GET /v1/openapi.json lists those there are"))
+	h.writeProblem(w, r, refusal(http.StatusNotFound, "not-found", "no such path; GET /v1/openapi.json lists all paths"))
 }
 
 // statusRecorder is a ResponseWriter that records the header and status, and discards the body.
@@ -335,10 +335,10 @@ func (h *handler) handlePanic(w http.ResponseWriter, r *http.Request, v any) {
 
 	h.cfg.Logger.ErrorContext(r.Context(), "gateway: panic", "method", r.Method, "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
 	if r.Method == http.MethodPost && r.URL.Path == "/" {
-		h.writeLegacyFailure(w, r, "the gateway has a fault; its log says more")
+		h.writeLegacyFailure(w, r, "the gateway had an internal error; see its log")
 		return
 	}
-	h.writeProblem(w, r, &problem{Status: http.StatusInternalServerError, slug: "fault", Detail: "the gateway has a fault; its log says more", Outcome: "unknown"})
+	h.writeProblem(w, r, &problem{Status: http.StatusInternalServerError, slug: "fault", Detail: "the gateway had an internal error; see its log", Outcome: "unknown"})
 }
 
 // openAPI serves GET /v1/openapi.json.

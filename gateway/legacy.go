@@ -23,7 +23,7 @@ func (h *handler) raiseLegacy(w http.ResponseWriter, r *http.Request) {
 	// Decode into a map to match names exactly: a struct would also accept "EVENT".
 	var call map[string]json.RawMessage
 	if err := json.Unmarshal(body, &call); err != nil || call == nil {
-		h.writeLegacyFailure(w, r, `the body is no object {"event": NAME, "parameters": ANY}`)
+		h.writeLegacyFailure(w, r, `the body is not an object {"event": NAME, "parameters": ANY}`)
 		return
 	}
 	var name string
@@ -47,7 +47,7 @@ func (h *handler) raiseLegacy(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case errors.Is(err, errClientGone):
 	case errors.Is(err, errStopping):
-		h.writeLegacyFailure(w, r, fmt.Sprintf("%v; run %s goes on", err, f.ID()))
+		h.writeLegacyFailure(w, r, fmt.Sprintf("%v; run %s continues", err, f.ID()))
 	case err != nil:
 		h.writeLegacyFailure(w, r, err.Error())
 	default:

@@ -55,11 +55,11 @@ func (as *accounts) enter(c client, size int64) (*account, *problem) {
 	a := as.current(c, time.Now())
 	switch {
 	case a.requests >= a.limits.Requests:
-		return nil, a.overLimit(a.limits.Requests, "requests at once")
+		return nil, a.overLimit(a.limits.Requests, "concurrent requests")
 	case a.recentRequests+1 > float64(a.limits.Rate):
 		return nil, a.overLimit(a.limits.Rate, "requests per second")
 	case a.bodies+size > maxBodies:
-		return nil, a.overLimit(maxBodies, "bytes in requests at once")
+		return nil, a.overLimit(maxBodies, "bytes in concurrent requests")
 	}
 
 	a.recentRequests++
@@ -129,7 +129,7 @@ func (a *account) charge(size int) *problem {
 	if excess := total - float64(hourly); excess > 0 {
 		p := a.overLimit(hourly, "bytes per hour")
 		p.retryAfter = int(math.Ceil(min(excess/float64(hourly), 1) * time.Hour.Seconds())) // by then the excess has leaked
-		p.Detail += fmt.Sprintf(", and has room for this request in %s", time.Duration(p.retryAfter)*time.Second)
+		p.Detail += fmt.Sprintf(", and can send this request in %s", time.Duration(p.retryAfter)*time.Second)
 		return p
 	}
 	a.recentBytes = total

@@ -89,13 +89,13 @@ func (h *handler) orderStop(r *http.Request, reason string) (status.Run, *proble
 		return run, conflict("the program run %q has ended already", run.Name)
 	case !run.Reports:
 		return run, conflict("the processes of %q do not report to the hub, so they cannot be stopped from here: "+
-			"an older release of DistGear has built them; send a signal to home instead", run.Name)
+			"an older release of DistGear has built them; send a signal to the home process instead", run.Name)
 	}
 
 	by := cmp.Or(audit.Who(ctx), "a client at "+r.RemoteAddr)
 	ordered, err := h.backend.stopProgram(ctx, status.StopRequest{Name: run.Name, ID: run.ID, By: auditable(by), Reason: auditable(reason)})
 	if err != nil {
-		return run, &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "Nobody could say whether the run stops", Detail: err.Error(), Outcome: "unknown"}
+		return run, &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "It is unknown whether the run will stop", Detail: err.Error(), Outcome: "unknown"}
 	}
 	if !ordered {
 		return run, conflict("the program run %q has ended meanwhile, or another hub has taken over", run.Name)
@@ -144,7 +144,7 @@ func (b nodeBackend) listPrograms(ctx context.Context, q ledger.Query) (*status.
 	q.What = ledger.Programs
 	answer, err := node.Inspect(ctx, q)
 	if strings.HasPrefix(answer.Error, "there are no ") || err == nil && answer.Programs == nil {
-		return nil, fmt.Errorf("%w: the hub is of an older release, which keeps no record of program runs", distgear.ErrNoNode)
+		return nil, fmt.Errorf("%w: the hub runs an older release, which keeps no record of program runs", distgear.ErrNoNode)
 	}
 	return answer.Programs, err
 }

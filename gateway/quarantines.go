@@ -58,7 +58,7 @@ func (h *handler) liftQuarantine(w http.ResponseWriter, r *http.Request) {
 		h.writeProblem(w, r, refusal(http.StatusNotFound, "not-found", fmt.Sprintf("there is no quarantine %d; `distgear quarantine` lists them", id)))
 	case err != nil:
 		h.writeProblem(w, r, &problem{
-			Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "Nobody could say whether the quarantine is lifted", Detail: err.Error(), Outcome: "unknown",
+			Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "It is unknown whether the quarantine was lifted", Detail: err.Error(), Outcome: "unknown",
 		})
 	default:
 		h.writeJSON(w, r, http.StatusOK, map[string]uint64{"lifted": id})

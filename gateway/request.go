@@ -133,7 +133,7 @@ func optionalJSON(body []byte) (json.RawMessage, *problem) {
 	case errors.Is(err, userjson.ErrEmpty):
 		return nil, nil
 	case err != nil:
-		return nil, badRequest("the body is no JSON: " + err.Error())
+		return nil, badRequest("the body is not JSON: " + err.Error())
 	}
 	return text, nil
 }
@@ -142,7 +142,7 @@ func optionalJSON(body []byte) (json.RawMessage, *problem) {
 func requiredJSON(body []byte) (json.RawMessage, *problem) {
 	text, p := optionalJSON(body)
 	if p == nil && text == nil {
-		p = badRequest("the body is no JSON: it is empty")
+		p = badRequest("the body is not JSON: it is empty")
 	}
 	return text, p
 }

@@ -175,7 +175,7 @@ func (h *handler) writeRunOpResult(w http.ResponseWriter, r *http.Request, id re
 
 	p := problemOfRun(err, id)
 	if errors.Is(err, distgear.ErrNoRun) && h.waitList.get(id) != nil {
-		p = refusal(http.StatusConflict, "conflict", "the run has not begun, so nobody can be told")
+		p = refusal(http.StatusConflict, "conflict", "the run has not begun, so no node can be notified")
 		p.Run = id
 	}
 	h.writeProblem(w, r, p)

@@ -68,7 +68,7 @@ func listen(b backend, addr string, cfg Config) (*Server, error) {
 
 	cfg.Token = strings.TrimSpace(cfg.Token)
 	if !cfg.needsSignIn() && !a.IP.IsLoopback() { // a.IP is nil for all addresses
-		return nil, fmt.Errorf("gateway: refusing to listen on %s without a token: whoever reaches it could raise events; set Config.Token (DISTGEAR_TOKEN of distgear hub), or listen on loopback (%s)", addr, DefaultAddr)
+		return nil, fmt.Errorf("gateway: refusing to listen on %s without a token: anyone who reaches it could raise events; set Config.Token (DISTGEAR_TOKEN of distgear hub), or listen on loopback (%s)", addr, DefaultAddr)
 	}
 
 	secure, err := cfg.openFiles()
@@ -84,7 +84,7 @@ func listen(b backend, addr string, cfg Config) (*Server, error) {
 		return newServer(b, tls.NewListener(ln, secure), cfg), nil
 	}
 	if !a.IP.IsLoopback() {
-		cfg.withDefaults().Logger.Warn("gateway: tokens and data travel in the clear; make certificates with `distgear certs`, and set DISTGEAR_TLS (Config.TLS)", "address", addr)
+		cfg.withDefaults().Logger.Warn("gateway: tokens and data are sent unencrypted; make certificates with `distgear certs`, and set DISTGEAR_TLS (Config.TLS)", "address", addr)
 	}
 	return newServer(b, ln, cfg), nil
 }

@@ -153,7 +153,7 @@ func TestServer_Stop(t *testing.T) {
 			switch {
 			case inTime && legacy && a.body != `{"status":"success","result":7}`+"\n",
 				inTime && !legacy && (a.status != 200 || a.body != "7\n"),
-				!inTime && legacy && (a.status != 200 || !strings.Contains(a.body, "run-1 goes on")),
+				!inTime && legacy && (a.status != 200 || !strings.Contains(a.body, "run-1 continues")),
 				!inTime && !legacy && (a.status != 202 || a.json(t)["run"] != "run-1"):
 				t.Errorf("in time %v: %v", inTime, a)
 			}

@@ -76,7 +76,7 @@ func (h *handler) readSignal(w http.ResponseWriter, r *http.Request) (s signalRe
 	if q.Has("wait") {
 		var err error
 		if s.wait, err = durations.Parse(q.Get("wait")); err != nil || s.wait < 0 {
-			return s, badRequest(fmt.Sprintf("wait=%s is no duration such as 5s", q.Get("wait")))
+			return s, badRequest(fmt.Sprintf("wait=%s is not a duration such as 5s", q.Get("wait")))
 		}
 	}
 	if s.wait > 0 && s.id == "" {
@@ -123,7 +123,7 @@ func (h *handler) writeReply(w http.ResponseWriter, r *http.Request, id record.R
 		})
 	case errors.Is(err, distgear.ErrSealed):
 		h.writeProblem(w, r, &problem{
-			Status: http.StatusConflict, slug: "conflict", Title: "The gateway cannot open the reply", Detail: err.Error(), Outcome: "unknown", Run: id,
+			Status: http.StatusConflict, slug: "conflict", Title: "The gateway cannot decrypt the reply", Detail: err.Error(), Outcome: "unknown", Run: id,
 		})
 	default: // whatever has ended the wait, the run has the signal
 		h.writeRunAccepted(w, r, id)

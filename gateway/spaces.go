@@ -333,7 +333,7 @@ func (t *takeRequest) complete(match, wait json.RawMessage) *problem {
 
 	switch {
 	case t.wait < 0 || t.wait > maxTakeWait:
-		return badRequest(fmt.Sprintf("wait is %v, and not from 0 to %v; take again after an empty answer", t.wait, maxTakeWait))
+		return badRequest(fmt.Sprintf("wait is %v, and not from 0 to %v; take again after an empty response", t.wait, maxTakeWait))
 	case t.limit < 1 || t.limit > maxLimit:
 		return badRequest(fmt.Sprintf("limit is %d, and not from 1 to %d", t.limit, maxLimit))
 	}

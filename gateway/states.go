@@ -111,11 +111,11 @@ func problemOfState(err error, verb string) *problem {
 	var title string
 	switch verb {
 	case status.DropState:
-		title = "Nobody could say whether the state is dropped"
+		title = "It is unknown whether the state was dropped"
 	case status.SetValue, status.DeleteValue:
-		title = "Nobody could say whether the value is changed"
+		title = "It is unknown whether the value was changed"
 	case status.HandOver:
-		title = "Nobody could say whether the role is handed over"
+		title = "It is unknown whether the role was handed over"
 	default:
 		return problemOfQuery(err)
 	}
@@ -130,7 +130,7 @@ func (b nodeBackend) askAboutState(ctx context.Context, q status.StateRequest) (
 
 	switch err = node.AskHub(ctx, ledger.KindState, q, &answer); {
 	case err != nil && strings.Contains(err.Error(), "does not serve "+ledger.KindState):
-		return answerWithoutStates(q, "the hub is of an older release, which keeps no states")
+		return answerWithoutStates(q, "the hub runs an older release, which keeps no states")
 	case answer.Error != nil:
 		return answer, explainUnknownVerb(answer.Error)
 	}
@@ -143,7 +143,7 @@ func explainUnknownVerb(failure *status.StateError) *status.StateError {
 	if failure.Cause != status.BadRequest || !strings.HasPrefix(failure.Text, "this hub cannot ") {
 		return failure
 	}
-	return status.StateErrorf(status.Conflict, "the hub that decides is of an older release, which cannot do this with a state; upgrade all hubs")
+	return status.StateErrorf(status.Conflict, "the hub that decides runs an older release, which cannot do this with a state; upgrade all hubs")
 }
 
 func answerWithoutStates(q status.StateRequest, why string) (status.StateAnswer, error) {

@@ -49,7 +49,7 @@ func (b nodeBackend) checkStates(ctx context.Context, h *shared.Health) {
 	}
 	if answer.States.More {
 		h.Notes = append(h.Notes, shared.Finding{
-			Code: "suspect", What: "further findings or notes about states were left out", Do: "mend these first; `distgear state list` lists all states",
+			Code: "suspect", What: "further findings or notes about states were left out", Do: "fix these first; `distgear state list` lists all states",
 		})
 	}
 }

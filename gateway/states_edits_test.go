@@ -35,7 +35,7 @@ func TestStates_AnEditIsRehearsedAndSentOnce(t *testing.T) {
 		{"a/set", `{"path":"x"}`, 400, 0, "never ran"},
 		{"a/delete", `{"path":"x","value":1}`, 400, 0, "unknown member"},
 		{"rehearsal/delete", `{"path":"x"}`, 503, 0, "never ran"},
-		{"change/delete", `{"path":"x"}`, 504, 1, "whether the value is changed"},
+		{"change/delete", `{"path":"x"}`, 504, 1, "whether the value was changed"},
 	} {
 		changes := 0
 		a := do(t, serve(&fake{stateBackend: editedStates{&changes}}, Config{}), "POST", "/v1/states/"+c.path, c.body)

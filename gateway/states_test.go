@@ -65,7 +65,7 @@ func TestStates_RequestsAndProblems(t *testing.T) {
 		{"POST", "unavailable/drop", "", 503, "never ran"},
 		{"POST", "outcome-unknown/drop", "", 504, `"unknown"`},
 		{"POST", "conflict/handover", "", 409, "never ran"},
-		{"POST", "silent/handover", "", 504, "whether the role is handed over"},
+		{"POST", "silent/handover", "", 504, "whether the role was handed over"},
 		{"POST", "silent/drop", "", 504, `"unknown"`},
 	} {
 		if a := do(t, h, c.method, "/v1/states/"+c.path, c.body); a.status != c.status || !strings.Contains(a.body, c.want) {

@@ -229,7 +229,7 @@ func problemOfTransfer(err error, mayBeComplete bool) *problem {
 	case failure.Cause != status.OutcomeUnknown:
 		return problemOfState(failure, "")
 	}
-	return &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "Nobody could say whether the state is imported", Detail: failure.Text, Outcome: "unknown"}
+	return &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "It is unknown whether the state was imported", Detail: failure.Text, Outcome: "unknown"}
 }
 
 func (b nodeBackend) takeTransferStep(ctx context.Context, step status.TransferStep, data []byte) (answer status.TransferAnswer, _ []byte, err error) {
@@ -240,7 +240,7 @@ func (b nodeBackend) takeTransferStep(ctx context.Context, step status.TransferS
 
 	reply, err := node.Ask(ctx, ledger.KindTransfer, status.EncodeTransfer(step, data))
 	if err != nil && strings.Contains(err.Error(), "does not serve "+ledger.KindTransfer) {
-		return answer, nil, status.StateErrorf(status.Conflict, "the hub is of an older release, which cannot export or import a state; upgrade it")
+		return answer, nil, status.StateErrorf(status.Conflict, "the hub runs an older release, which cannot export or import a state; upgrade it")
 	}
 	if err == nil {
 		answer, data, err = status.DecodeTransfer[status.TransferAnswer](reply)

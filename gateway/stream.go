@@ -240,7 +240,7 @@ func (h *handler) stillMay(r *http.Request, v *visit, right rights.Right) bool {
 func (s *stream) stop() {
 	s.sendEvent("stopping", "", struct {
 		Detail string `json:"detail"`
-	}{"the gateway is stopping; what was watched goes on"})
+	}{"the gateway is stopping; the watched work continues"})
 	s.send(": the gateway is stopping\n\n")
 	s.aborted = true
 }

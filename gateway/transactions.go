@@ -37,7 +37,7 @@ func problemOfChange(err error) *problem {
 	case is(errStopping), is(context.Canceled): // if the client cancelled, it does not read the response
 		p = &problem{Status: http.StatusServiceUnavailable, slug: "stopping", Detail: err.Error(), Outcome: "unknown"}
 	case is(distgear.ErrUnknown):
-		p = &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "Nobody could say whether the change was made", Detail: err.Error(), Outcome: "unknown"}
+		p = &problem{Status: http.StatusGatewayTimeout, slug: "outcome-unknown", Title: "It is unknown whether the change was made", Detail: err.Error(), Outcome: "unknown"}
 	case is(shared.ErrConflict):
 		p = refusal(http.StatusConflict, "conflict", err.Error())
 		p.Title = "A step of the transaction does not hold; nothing was changed"

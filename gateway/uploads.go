@@ -32,7 +32,7 @@ func (b nodeBackend) auditUploads(cfg Config) {
 			Reason: fmt.Sprintf("workers: %d", u.Workers),
 		}
 		if err := b.keepAudit(ctx, record); err != nil {
-			logger.WarnContext(ctx, "gateway: the ledger has not taken a record of the audit", "who", record.Who, "path", record.Path, "error", err)
+			logger.WarnContext(ctx, "gateway: the ledger has not stored an audit record", "who", record.Who, "path", record.Path, "error", err)
 		}
 	})
 }

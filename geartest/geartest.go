@@ -13,9 +13,9 @@
 //		receipt, err := f.Wait(t.Context())
 //	}
 //
-// A [Scenario] is a self-checking program that several nodes run at once. [RunScenarios] runs it
+// A [Scenario] is a self-checking program that several nodes run concurrently. [RunScenarios] runs it
 // alone, on nodes and in processes, with and without faults. [Same] runs a whole program as one
-// process and as several, and compares the output. The subpackage history checks the answers that
+// process and as several, and compares the output. The subpackage history checks the responses that
 // clients received against a model; crash and replay test durable events (docs/library/testing.md).
 //
 // Nodes.EncodeAll reveals within one process what sending does to values: an unexported field is

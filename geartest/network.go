@@ -114,7 +114,7 @@ func (h *Host) Via(addr string) string {
 // connection that another host dialled must be cut at that host.
 func (h *Host) Cut() { h.setCut(true) }
 
-// Heal reconnects the host after [Host.Cut]. Buffered data arrives at once with proxies, and after
+// Heal reconnects the host after [Host.Cut]. Buffered data arrives immediately with proxies, and after
 // TCP's retransmission timeout with namespaces.
 func (h *Host) Heal() { h.setCut(false) }
 

@@ -51,10 +51,10 @@ func Same(t testing.TB, p Program) string {
 	got := p.run(t, n, StartHubs(t, Hubs{Role: builtinHubRole, Count: 1, TTL: 3 * time.Second}).URLs(), "")
 
 	if hosting != want {
-		t.Errorf("as one process that hosts the hub it printed something else than alone: %s", firstDifference(hosting, want))
+		t.Errorf("as one process that hosts the hub it printed other output than alone: %s", firstDifference(hosting, want))
 	}
 	if got != want {
-		t.Errorf("as %d processes it printed something else than as one: %s", n, firstDifference(got, want))
+		t.Errorf("as %d processes it printed other output than as one: %s", n, firstDifference(got, want))
 	}
 	return want
 }

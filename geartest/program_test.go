@@ -72,7 +72,7 @@ func TestSame(t *testing.T) {
 		}
 	}
 	p = Program{Role: "shares", Processes: 2, Args: func(int, int) []string { return []string{"0", "1"} }} // all of it counts
-	if said := failing(t, func(t testing.TB) { Same(t, p) }); !strings.Contains(said, `as 2 processes it printed something else than as one: line 1 is "joined as p0\n"`) {
+	if said := failing(t, func(t testing.TB) { Same(t, p) }); !strings.Contains(said, `as 2 processes it printed other output than as one: line 1 is "joined as p0\n"`) {
 		t.Errorf("a program that prints its name: it says %q", said)
 	}
 }

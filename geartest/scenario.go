@@ -21,7 +21,7 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// A Scenario is a self-checking program that several nodes run at once. [RunScenarios] runs it with
+// A Scenario is a self-checking program that several nodes run concurrently. [RunScenarios] runs it with
 // and without faults.
 type Scenario struct {
 	Name string
@@ -29,7 +29,7 @@ type Scenario struct {
 	// Setup, if not nil, is called once before Run.
 	Setup func(ctx context.Context, n *distgear.Node) error
 
-	// Run is called concurrently for each Part. It returns an error for any answer that the faults
+	// Run is called concurrently for each Part. It returns an error for any response that the faults
 	// of the Mode do not explain.
 	Run func(ctx context.Context, p *Part) error
 
@@ -51,7 +51,7 @@ type Part struct {
 	faultsOver *atomic.Bool
 }
 
-// Going reports whether the period of faults is still going on. Run typically repeats its work
+// Going reports whether the period of faults has not ended yet. Run typically repeats its work
 // while Going returns true, or a fixed number of times.
 func (p *Part) Going() bool { return !p.faultsOver.Load() }
 
@@ -63,7 +63,7 @@ const (
 	Calm       Mode = "calm"       // no faults
 	Tiny       Mode = "tiny"       // no faults, and minimal sizes; see Part.Mode
 	Cuts       Mode = "cuts"       // links between nodes and the hub are cut for 100 ms, and half the time reset
-	Isolations Mode = "isolations" // one node is cut off until its session is lost; the others go on
+	Isolations Mode = "isolations" // one node is cut off until its session is lost; the others continue
 	Restarts   Mode = "restarts"   // the hub, which has its ledger on disk, is killed and started again
 	Absences   Mode = "absences"   // like Restarts, but the hub stays down until all sessions are lost
 	Failovers  Mode = "failovers"  // one of three hubs is killed, or frozen; some seconds later it comes back
@@ -185,7 +185,7 @@ func (m *Matrix) run(t *testing.T, placement Placement, mode Mode, all []Scenari
 	over.Store(true)
 	last := time.Now()
 	awaitParts()
-	t.Logf("it was a bad day for %v, and %v until all was done", last.Sub(began).Round(time.Millisecond), time.Since(last).Round(time.Millisecond))
+	t.Logf("faults were injected for %v, and it took %v until all was done", last.Sub(began).Round(time.Millisecond), time.Since(last).Round(time.Millisecond))
 
 	bed.killWriter()
 	fresh := bed.nodes

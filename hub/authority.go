@@ -518,7 +518,7 @@ func (a *authority) initEnded(m, handler members.Member, rep wire.Report, err er
 func (a *authority) lossEnded(m, handler members.Member, rep wire.Report, err error) {
 	now := time.Now()
 	if err != nil || rep.Outcome == wire.Unknown || rep.Outcome == wire.NeverRan && !refusedPermanently(rep) {
-		a.log.Warn("a loss could not be told", "node", m.Name, "to", handler.Name, "reason", deliveryFailure(rep, err))
+		a.log.Warn("the loss of a node could not be reported", "node", m.Name, "to", handler.Name, "reason", deliveryFailure(rep, err))
 		a.applyEffects(a.machine.LossFailed(now, m.Life, m.Incarnation, handler.Life))
 		return
 	}

@@ -30,7 +30,7 @@ type BackupConfig struct {
 	Token       string       // zero: none
 	Credentials string       // as in Config; zero: none
 	Logger      *slog.Logger // nil means slog.Default()
-	TLS         string       // folder of certificates, as a node has it; zero: none
+	TLS         string       // directory of certificates, as for a node; zero: none
 }
 
 // Backup copies everything that a running cluster stores into dir, a local path that must not exist. [Restore]

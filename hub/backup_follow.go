@@ -108,7 +108,7 @@ func followBackup(ctx context.Context, dest string, cfg FollowConfig) (err error
 		ValueLife: sweepAge - time.Minute, Stored: cfg.Stored, // the minute allows for the clocks of three hubs
 	})
 	if errors.Is(err, backupfeed.ErrNoAnswer) {
-		return fmt.Errorf("no hub of the cluster %q answers at %s: check the cluster's name, that two of three hubs run, and that they are not of an earlier release", cfg.Cluster, address.Redact(cfg.URLs))
+		return fmt.Errorf("no hub of the cluster %q responds at %s: check the cluster's name, that two of three hubs run, and that they do not run an earlier release", cfg.Cluster, address.Redact(cfg.URLs))
 	}
 
 	flushCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

@@ -75,7 +75,7 @@ func (a *authority) advance() {
 		case x.version <= stored && (!x.renews || a.mayRenew(x.at)):
 			x.do()
 		case a.overdue(&x):
-			x.in.Reply(neverRan("the ledger does not take anything now"))
+			x.in.Reply(neverRan("the ledger is not accepting changes"))
 		default:
 			rest = append(rest, x)
 		}

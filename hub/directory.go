@@ -19,7 +19,7 @@ func (h *instance) openDirectory(ctx context.Context, sc broker.ServerConfig) (e
 		return err
 	}
 	if nested := h.dir.Nested(); nested != "" {
-		h.log.Warn("the hub's directory is empty, but a folder in it has data of this cluster: if that is what the hub should have, start it on that folder", "dir", cfg.Dir, "folder", nested)
+		h.log.Warn("the hub's directory is empty, but a subdirectory has data of this cluster: if the hub should use that data, start it on that subdirectory", "dir", cfg.Dir, "folder", nested)
 	}
 	if h.dir.NeedsPeers() || h.dir.Damage() != nil {
 		if err := h.awaitAdmission(ctx, sc); err != nil {

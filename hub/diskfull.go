@@ -49,7 +49,7 @@ func (srv *ledgerServer) checkDisk() {
 		disk.healthy = 0
 		if !disk.full {
 			disk.full = true
-			srv.log.Error("the disk is full, or cannot be written: changes are refused until there is room")
+			srv.log.Error("the disk is full, or cannot be written: changes are refused until there is free space")
 			srv.notifyFull()
 		}
 	case srv.ledger.Stalled():
@@ -57,7 +57,7 @@ func (srv *ledgerServer) checkDisk() {
 	case disk.full:
 		if disk.healthy++; disk.healthy == healthyChecks {
 			disk.full = false
-			srv.log.Info("the disk has room again: changes are accepted")
+			srv.log.Info("the disk has free space again: changes are accepted")
 		}
 	}
 }

@@ -81,7 +81,7 @@ func withDoctor(t *testing.T, h *programHub, setFull func(bool)) func(bool) {
 			testkit.Eventually(t, "the doctor says why", func() bool {
 				health, err := shared.Doctor(t.Context(), operator)
 				return err == nil && health.Ledger.Trouble == "" &&
-					slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return strings.Contains(f.What, "programs wait for room") })
+					slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return strings.Contains(f.What, "programs wait for disk space") })
 			})
 		}
 		setFull(full)

@@ -55,12 +55,12 @@ func (h *Hub) Prefix() string { return h.running.Prefix() }
 // it found an earlier hub of its cluster, or a feature level above its own.
 func (h *Hub) Done() <-chan struct{} { return h.running.Done() }
 
-// Err returns the reason why the hub ended by itself. It returns nil while the hub runs, and if
+// Err returns the reason why the hub stopped on its own. It returns nil while the hub runs, and if
 // [Hub.Close] ended it.
 func (h *Hub) Err() error { return h.running.Err() }
 
-// Close stops the hub and waits for its goroutines. Another hub, if there is one, takes over at
-// once; otherwise nodes go on with what they know until their leases lapse.
+// Close stops the hub and waits for its goroutines. Another hub, if there is one, takes over
+// immediately. Otherwise nodes continue with what they know until their leases lapse.
 func (h *Hub) Close() { h.running.Close() }
 
 // Writer reports whether this hub is the ledger's writer now, as far as it knows.

@@ -118,17 +118,17 @@ type Config struct {
 	MapMemory int64
 
 	// RetainBytes is how many bytes the durable runs and tasks that have ended may take, compressed. Beyond
-	// that the hub refuses new ones until old ones expire; without Dir it first drops those whose IDs nobody
-	// chose. Zero means a third of the free disk, which is also the most; without Dir, a sixteenth of the memory.
+	// that the hub refuses new ones until old ones expire; without Dir it first drops those whose IDs were
+	// generated. Zero means a third of the free disk, which is also the most; without Dir, a sixteenth of the memory.
 	RetainBytes int64
 
-	// ProgramMemory is how many bytes of the shared memory of all woven programs this hub keeps in
+	// ProgramMemory is how many bytes of the shared memory of all unchanged programs this hub keeps in
 	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
 	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MemoryBudget.
 	ProgramMemory int64
 
-	// TLS is a folder with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. The hub requires
-	// TLS of nodes and other hubs; with URLs it uses the folder as a client.
+	// TLS is a directory with ca.crt, tls.crt and tls.key, as `distgear certs` makes it. The hub requires
+	// TLS of nodes and other hubs; with URLs it uses the directory as a client.
 	// Changed files are used without a restart. Empty means that connections are not encrypted.
 	TLS string
 

@@ -90,7 +90,7 @@ func (h *instance) inspectLedger(ctx context.Context, q ledger.Query) (r ledger.
 	}
 
 	if !h.beginInspection(ctx) {
-		return ledger.Inspection{Error: "too many look at the ledger: " + context.Cause(ctx).Error()}
+		return ledger.Inspection{Error: "too many concurrent queries of the ledger: " + context.Cause(ctx).Error()}
 	}
 
 	r, ok, took, err := srv.pageInSlices(ctx, q)

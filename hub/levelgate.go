@@ -105,7 +105,7 @@ func (srv *ledgerServer) checkLevel(needed proto.Level, what string) (refusal st
 			lower = append(lower, hub.Name)
 		}
 	}
-	remedy := "start the hub that is away, so that the level can rise"
+	remedy := "start the hub that is down, so that the level can rise"
 	if len(lower) > 0 {
 		remedy = fmt.Sprintf("upgrade hub %s, and start no hub with --max-level", strings.Join(lower, " and hub "))
 	}

@@ -118,7 +118,7 @@ func (srv *ledgerServer) handleUnfit(why error) {
 		f.whyUnfit = why
 		f.unfit = notice{at: time.Now(), Problem: ledger.Problem{
 			Text:   "it cannot take over, because " + why.Error(),
-			Remedy: "it reloads by itself from a new snapshot of the writer; if there is no writer, start the hub that was the writer last",
+			Remedy: "it reloads automatically from a new snapshot of the writer; if there is no writer, start the hub that was the writer last",
 		}}
 		return
 	}

@@ -179,7 +179,7 @@ func TestRights_OnlyTheHubReportsLosses(t *testing.T) {
 	if err == nil {
 		_, err = f.Wait(within(t))
 	}
-	if !strings.Contains(fmt.Sprint(err), "the hub's to raise") {
+	if !strings.Contains(fmt.Sprint(err), "raised only by the hub") {
 		t.Error(err)
 	}
 }
@@ -213,7 +213,7 @@ func TestRights_OnlyTheHubReportsLossesDurably(t *testing.T) {
 	_, raise := lost.Raise(ctx, worker, ann)
 	_, fork := worker.ForkRun(ctx, allowed.ID(), "any", ann)
 	for way, err := range map[string]error{"a step": step, "Raise": raise, "ForkRun": fork, "Every": schedule.Every(ctx, worker, "s", "@daily", lost, ann)} {
-		if !strings.Contains(fmt.Sprint(err), "the hub's to raise") {
+		if !strings.Contains(fmt.Sprint(err), "raised only by the hub") {
 			t.Errorf("%s: %v", way, err)
 		}
 	}

@@ -57,7 +57,7 @@ type RestoreConfig struct {
 }
 
 // VerifyBackup returns an error if the backup in dir is incomplete or damaged, or if its records cannot be
-// applied. It does not change the backup. It needs the memory of a hub, and room for a copy in [os.TempDir].
+// applied. It does not change the backup. It needs the memory of a hub, and disk space for a copy in [os.TempDir].
 func VerifyBackup(ctx context.Context, dir string) (BackupInfo, error) {
 	return VerifyRestore(ctx, dir, RestoreConfig{})
 }
@@ -152,9 +152,9 @@ func backupInfo(s hubdir.Source, end hubdir.End) BackupInfo {
 // A cluster that is restored from a continuous backup has its durable executors and events paused, with the reason
 // [RestoredReason]. Restore applies the records for that, so it needs the memory of a hub.
 //
-// dir must not exist. It becomes the Dir of a single hub or, with cfg.Hubs, holds a folder for each
+// dir must not exist. It becomes the Dir of a single hub or, with cfg.Hubs, holds a directory for each
 // hub, which has the hub's name. The hubs may run anywhere, but must have those names. Restore needs
-// room for one copy more than there are hubs. If it returns nil, the result has been read through
+// disk space for one more copy than there are hubs. If it returns nil, the result has been read through
 // and is on disk. An incomplete result never has the name dir.
 func Restore(ctx context.Context, from, dir string, cfg RestoreConfig) (BackupInfo, error) {
 	info, err := restore(ctx, from, dir, cfg)
@@ -215,7 +215,7 @@ func checkHubNames(given []string) (names []string, err error) {
 		name = strings.TrimSpace(name)
 		switch {
 		case name == "." || !filepath.IsLocal(name) || strings.ContainsFunc(name, unfit):
-			return nil, fmt.Errorf("%q cannot be the name of a hub and of its folder", name)
+			return nil, fmt.Errorf("%q cannot be the name of a hub and of its directory", name)
 		case strings.Contains(name, ":"):
 			return nil, fmt.Errorf("%q looks like an address: give the names that the hubs are started with (--name)", name)
 		case slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }):

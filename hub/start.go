@@ -173,7 +173,7 @@ func (h *instance) awaitFirstTerm(ctx context.Context) {
 	select {
 	case <-h.led:
 	case <-t.C:
-		h.log.Warn("the ledger does not take anything yet: nodes wait until it does")
+		h.log.Warn("the ledger does not accept changes yet: nodes wait until it does")
 	case <-ctx.Done():
 	}
 }
@@ -197,7 +197,7 @@ func (h *instance) reopenStoreLoop() {
 		if !h.server.StoreFailed() {
 			tries = 0
 			if h.server.StoreOutgrown() {
-				h.log.Info("there is more room on the disk than the ledger's store may use: it is opened again", "dir", h.cfg.Dir)
+				h.log.Info("there is more space on the disk than the ledger's store may use: it is opened again", "dir", h.cfg.Dir)
 				if err := h.server.Revive(); err != nil {
 					h.log.Error("the ledger's store cannot be opened yet", "err", err)
 				}
@@ -212,7 +212,7 @@ func (h *instance) reopenStoreLoop() {
 
 		tries++
 		skip = min(tries, maxReopenSeconds)
-		h.log.Error("the ledger cannot be stored here (is the disk full?): it is tried again until there is room", "dir", h.cfg.Dir)
+		h.log.Error("the ledger cannot be stored here (is the disk full?): the hub retries until there is free space", "dir", h.cfg.Dir)
 		if err := h.server.Revive(); err != nil {
 			h.log.Error("the ledger's store cannot be opened yet", "err", err)
 		}

@@ -49,7 +49,7 @@ func (h *instance) sweepLoop(srv *ledgerServer) {
 			continue
 		}
 		if err := s.sweep(h.ctx, time.Now()); err != nil && h.ctx.Err() == nil {
-			h.log.Warn("large values that nobody needs are not deleted yet", "err", err)
+			h.log.Warn("unused large values are not deleted yet", "err", err)
 		}
 	}
 }

@@ -107,7 +107,7 @@ func (s *Subscription) Next(ctx context.Context) (e Event, err error) {
 		At int64 `json:"at"` // ms since 1970
 	}{bare: (*bare)(&e)}
 	if err := json.Unmarshal(m.Value, &message); err != nil {
-		return e, fmt.Errorf("%w: what the hub tells of runs: does it have another version? %w", shared.ErrMismatch, err)
+		return e, fmt.Errorf("%w: the hub's report about a run: does the hub run another version? %w", shared.ErrMismatch, err)
 	}
 
 	e.At, e.Text = time.UnixMilli(message.At), s.keys.OpenText(e.Text)

@@ -14,7 +14,7 @@
 //
 // # Failures
 //
-// If the hub does not answer within 3 s, the response has the node's own metrics and
+// If the hub does not respond within 3 s, the response has the node's own metrics and
 // distgear_hub_up 0.
 package metrics
 

@@ -78,7 +78,7 @@ func (f *forwarder) forward(ctx context.Context, o *owner, rows []row) (progress
 			f.marks = marks{}
 			return overtaken, nil
 		case c.failed < stepsOfMarks:
-			return idle, fmt.Errorf("%w: the map %q has no room", distgear.ErrOverloaded, marksMap)
+			return idle, fmt.Errorf("%w: the map %q is full", distgear.ErrOverloaded, marksMap)
 		}
 		batch, err = f.withoutFailed(ctx, batch, c)
 	}
@@ -179,7 +179,7 @@ func (f *forwarder) withoutFailed(ctx context.Context, batch []entry, c *outcome
 			targetOf = func(e entry) string { return e.target() + "/" + asText(e.work.Spec.ID) }
 		}
 
-		f.postpone(targetOf(failed), fmt.Errorf("%w: the hub, the executor or the run has no room for %s", distgear.ErrOverloaded, failed.work))
+		f.postpone(targetOf(failed), fmt.Errorf("%w: the hub, the executor or the run has no space for %s", distgear.ErrOverloaded, failed.work))
 		rest := slices.DeleteFunc(batch[at:], func(e entry) bool { return targetOf(e) == targetOf(failed) })
 		return batch[:at+len(rest)], nil
 	case proto.Conflicting:

@@ -100,7 +100,7 @@ func dialectOf(ctx context.Context, db *sql.DB) (Dialect, error) {
 	}
 
 	if err := db.QueryRowContext(ctx, `SELECT sqlite_version()`).Scan(&version); err != nil {
-		return "", fmt.Errorf("the database answers neither as PostgreSQL nor as SQLite: %w", errors.Join(first, err))
+		return "", fmt.Errorf("the database responds neither as PostgreSQL nor as SQLite: %w", errors.Join(first, err))
 	}
 	return SQLite, nil
 }

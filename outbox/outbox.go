@@ -13,17 +13,17 @@
 //
 // # Guarantees
 //
-// The ledger accepts each committed row once, whichever process dies or stands still, and for however long. That
+// The ledger accepts each committed row once, whichever process dies or pauses, and for however long. That
 // does not depend on Retain. Rows for one event or action are accepted in the order in which they were written,
 // if each had committed before the next was written.
 //
 // A ledger that is only in memory, that of a process that is alone or of a hub without a directory, can lose what
-// it has accepted. There a row stays until its work has ended, and the next ledger begins that work anew.
+// it has accepted. There a row stays until its work has ended, and the next ledger restarts that work.
 //
 // # Failures
 //
-// Writing a row needs no hub. Rows wait while the hub or the database is away, or the executor is full. A row that
-// the ledger refuses for good stays in the table, is logged, and holds up no other: see [Outbox.Refused].
+// Writing a row needs no hub. Rows wait while the hub or the database is unavailable, or the executor is full. A row that
+// the ledger refuses permanently stays in the table, is logged, and delays no other row: see [Outbox.Refused].
 //
 // On PostgreSQL the forwarder sets its own isolation level and timeouts, and abandons a silent connection after 3 s.
 //
@@ -39,7 +39,7 @@
 //	forward.go  the forwarder, and why it forwards each row once
 //	floor.go    the number from which the forwarder reads
 //	batch.go    one batch of rows, and those that the ledger does not take
-//	removal.go  the removal of forwarded rows, beside the next batch
+//	removal.go  the removal of forwarded rows, concurrently with the next batch
 //	owner.go    which ledger a table belongs to, and ledgers in memory
 //	trouble.go  what doctor learns of a table
 //	unserved.go rows that wait in another schema

@@ -49,7 +49,7 @@ func (f *forwarder) renewLease(ctx context.Context, o *owner) error {
 func (f *forwarder) adopt(ctx context.Context, o *owner) error {
 	switch {
 	case o.key != "" && o.lease == 0:
-		return fmt.Errorf("%w: the table belongs to a ledger on disk, which is not this node's: if that ledger is gone for good, call Outbox.TakeOver, or %s",
+		return fmt.Errorf("%w: the table belongs to a ledger on disk, which is not this node's: if that ledger is permanently gone, call Outbox.TakeOver, or %s",
 			distgear.ErrInvalid, f.table.handOverAdvice())
 	case o.key != "" && o.lease > o.now:
 		return fmt.Errorf("%w: the table belongs to a ledger in the memory of another process, until %v after that has ended", distgear.ErrNoNode, leaseTime)
@@ -60,7 +60,7 @@ func (f *forwarder) adopt(ctx context.Context, o *owner) error {
 // TakeOver gives the table to this node's ledger, unless that has it already. It needs the hub.
 //
 // A table stays with a hub's directory, so that neither a laptop nor a hub that has started without its disk takes
-// its rows. Call TakeOver where that directory is gone for good: in development and in tests, after each Open. If
+// its rows. Call TakeOver where that directory is permanently gone: in development and in tests, after each Open. If
 // the former ledger is still in use, it gets no further rows, and those that it is just accepting may run twice.
 func (o *Outbox) TakeOver(ctx context.Context) error {
 	f := &forwarder{node: o.node, table: o.table, store: newMarkStore(o.node)} // the running forwarder belongs to another goroutine

@@ -36,7 +36,7 @@ func (o *Outbox) Status(ctx context.Context) (Status, error) {
 	return s, nil
 }
 
-// A Refusal is a row that the ledger has refused for good.
+// A Refusal is a row that the ledger has refused permanently.
 type Refusal struct {
 	Row      int64     // the row's number, for Retry and Discard
 	Executor string    // empty for an event

@@ -5,7 +5,7 @@ import "github.com/distgear/distgear/cluster"
 // A Key lists the nodes that have an encryption key, and counts the work in the ledger that needs it. See
 // [github.com/distgear/distgear.Node.EncryptionKeys].
 type Key struct {
-	// ID is eight hexadecimal digits that tell nothing of the key. It is "none" for what is not sealed.
+	// ID is eight hexadecimal digits that reveal nothing about the key. It is "none" for unencrypted values.
 	ID    string             `json:"id"`
 	Nodes []cluster.NodeName `json:"nodes,omitempty"` // the live nodes that have the key; for "none", that have no key
 
@@ -20,8 +20,8 @@ type Key struct {
 
 // Resealed is the result of [github.com/distgear/distgear.Node.ResealRuns].
 type Resealed struct {
-	Key        string `json:"key"`        // the ID of the key with which the runs were sealed
-	Runs       int    `json:"runs"`       // that were sealed anew
+	Key        string `json:"key"`        // the ID of the key with which the runs were encrypted
+	Runs       int    `json:"runs"`       // that were re-encrypted
 	Busy       int    `json:"busy"`       // that were left out because a node was working on them
 	Unreadable int    `json:"unreadable"` // that were left out because the node lacks their key, or their values are damaged
 }

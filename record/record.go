@@ -1,5 +1,5 @@
 // Package record describes runs of events: their plans, the outcome of each step, and the decisions
-// that an operator can make. The methods Runs, FindRun and WatchRun of
+// that an operator can make. The methods SearchRuns, FindRun and WatchRun of
 // [github.com/distgear/distgear.Node] return records, and the gateway and the command line show
 // them.
 //
@@ -51,7 +51,7 @@ type Run struct {
 	// Durable reports whether the run is durable. Only durable runs have the fields below.
 	Durable bool `json:"durable,omitempty"`
 
-	// Round is how often the run has begun anew under its ID. Input, Plans and Journal are those of the present
+	// Round is how often the run has restarted under its ID. Input, Plans and Journal are those of the present
 	// round, and Started is the beginning of the first. FindRun and WatchRun set it.
 	Round int `json:"round,omitempty"`
 
@@ -77,7 +77,7 @@ type Run struct {
 	// received when the run ended.
 	Untaken []Signal `json:"untaken,omitempty"`
 
-	// Until is when the run continues by itself, if it waits for a time.
+	// Until is when the run resumes automatically, if it waits for a time.
 	Until time.Time `json:"until,omitzero"`
 
 	// Journal lists what has happened, in order. FindRun and WatchRun set it.
@@ -163,7 +163,7 @@ type Step struct {
 	Attempts    []Attempt        `json:"attempts,omitempty"` // in order, of very many the first and the last; durable runs only
 	Progress    json.RawMessage  `json:"progress,omitempty"` // the last value passed to distgear.Progress, unless the step is OK
 
-	// Retry is set while the step is stuck. It is "automatic" if the step or its undo is tried again by itself, after
+	// Retry is set while the step is stuck. It is "automatic" if the step or its undo is retried without an operator, after
 	// growing pauses, and "manual" if it waits for an operator, as after a permanent error.
 	Retry string `json:"retry,omitempty"`
 }

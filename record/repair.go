@@ -19,9 +19,9 @@ type Repair struct {
 	How  Resolution
 	Step string
 
-	// Force lets RepairRetry go on where that may repeat or contradict what was done: with a run that was
+	// Force lets RepairRetry proceed where that may repeat or contradict what was done: with a run that was
 	// cancelled, terminated or forked, whose handler has run further plans after the failure, or in which a
-	// step that may be done would run a second time. It also lets a parked run go on where that passes over
+	// step that may be done would run a second time. It also lets a parked run resume where that skips
 	// such a step, or where the run has lost a lock.
 	Force bool
 
@@ -34,7 +34,7 @@ type RepairAction string
 
 // The actions.
 const (
-	RepairRetry     RepairAction = "retry"     // a parked, stuck or failed run goes on
+	RepairRetry     RepairAction = "retry"     // a parked, stuck or failed run resumes
 	RepairCancel    RepairAction = "cancel"    // as CancelRun
 	RepairTerminate RepairAction = "terminate" // as TerminateRun
 	RepairResolve   RepairAction = "resolve"   // as ResolveUndo, for each stuck step

@@ -11,7 +11,7 @@ import (
 // Config says how a schedule raises its runs. The zero value is ready to use.
 type Config struct {
 	Overlap Overlap // zero: runs may overlap
-	Missed  Missed  // zero: one run makes up for all missed times
+	Missed  Missed  // zero: CatchUp, one run for all missed times
 
 	// Options apply to each run, such as [distgear.Label] and [distgear.Key]. Those for a single raise are refused: ID,
 	// Delay, Signal and Debounce.
@@ -27,7 +27,7 @@ type Overlap string
 
 // The policies for overlap. Allow is the default. Skip and Replace exclude [CatchUpAll].
 const (
-	Allow Overlap = ""     // the run is raised all the same
+	Allow Overlap = ""     // the run is raised regardless
 	Skip  Overlap = "skip" // the time gets no run
 
 	// Wait raises one run for all such times as soon as the schedule is no longer blocked. With [CatchUpAll], each
@@ -51,7 +51,7 @@ func (c *Config) parse() (taskqueue.Overlap, error) {
 		faults = append(faults, fmt.Errorf("unknown Overlap %.20q: want Allow, Skip, Wait or Replace", string(c.Overlap)))
 	}
 	if overlap.DropsTimes() && c.Missed == CatchUpAll {
-		faults = append(faults, fmt.Errorf("the Overlap %q would drop the times that CatchUpAll makes up for: use Wait", c.Overlap))
+		faults = append(faults, fmt.Errorf("the Overlap %q would drop the times that CatchUpAll catches up on: use Wait", c.Overlap))
 	}
 	return overlap, errors.Join(faults...)
 }

@@ -15,7 +15,7 @@
 //
 // A schedule advances while a node handles its event; other times count as [Missed]. The nodes that
 // raise or handle durable events compute the due times, each from its host's time zone database or
-// the one embedded in the program. If a node cannot compute a time or does not answer, another is
+// the one embedded in the program. If a node cannot compute a time or does not respond, another is
 // asked.
 //
 // # Clock changes
@@ -33,7 +33,7 @@
 // # Failures
 //
 // An invalid timetable fails with [distgear.ErrInvalid]. The error for an unknown name wraps both
-// that and [ErrNoSchedule]. [distgear.ErrUnknown] means that the ledger has not answered. The call
+// that and [ErrNoSchedule]. [distgear.ErrUnknown] means that the ledger has not responded. The call
 // can then be repeated safely, except that a second [Run] may raise a second run.
 package schedule
 

@@ -102,8 +102,8 @@ func (e *BrokenError) Unwrap() error { return e.Err }
 // generation, and how many parties of it came before the caller.
 //
 // If ctx ends first, the barrier breaks for all parties, and the error wraps the
-// cause of ctx. If the hub does not answer at that time, the error also is
-// distgear.ErrUnknown: the other parties may have been told that all have come. If
+// cause of ctx. If the hub does not respond at that time, the error also is
+// distgear.ErrUnknown: the other parties may have been told that all have arrived. If
 // ctx has ended before Await is called, the barrier does not break.
 func (b *Barrier) Await(ctx context.Context) (generation uint64, index int, err error) {
 	return b.AwaitDo(ctx, nil)

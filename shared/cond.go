@@ -11,7 +11,7 @@ import (
 // can wait for it and signal it. Create it with NewCond. It is safe for concurrent
 // use.
 //
-// A goroutine may wake up although nobody has signalled. Call Wait in a loop that
+// A goroutine may wake up without having been signalled. Call Wait in a loop that
 // checks the condition again.
 type Cond struct {
 	lock *objects.Lock

@@ -24,7 +24,7 @@ type Health struct {
 	Notes    []Finding        `json:"notes,omitempty"` // properties that may be intended, such as a cluster with one hub; waits that have only just begun; and early warnings
 	Node     cluster.NodeName `json:"node"`            // the node that asked the hub
 	Alone    bool             `json:"alone,omitempty"` // the node has no hub
-	Hub      HubInfo          `json:"hub,omitzero"`    // zero if the node is alone, or if no hub answers
+	Hub      HubInfo          `json:"hub,omitzero"`    // zero if the node is alone, or if no hub responds
 	Ledger   LedgerInfo       `json:"ledger,omitzero"`
 	Nodes    []NodeInfo       `json:"nodes"`
 	Cycles   []Cycle          `json:"cycles,omitempty"`
@@ -49,7 +49,7 @@ type HubInfo struct {
 	NATS     string    `json:"nats"`              // version of the NATS server
 	Hubs     int       `json:"hubs"`              // number of hubs in the configuration of the cluster
 	Foreign  bool      `json:"foreign,omitempty"` // it uses a NATS server that is not its own
-	Time     time.Time `json:"time"`              // by its clock, when it answered
+	Time     time.Time `json:"time"`              // by its clock, when it responded
 }
 
 // LedgerInfo describes the ledger of the hubs.
@@ -96,7 +96,7 @@ type NodeInfo struct {
 }
 
 // Doctor asks the hub for the state of the cluster, and returns it with what is wrong. If no hub
-// answers, that is a finding. Doctor returns an error only if ctx has ended or n has left.
+// responds, that is a finding. Doctor returns an error only if ctx has ended or n has left.
 func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 	h := Health{Node: n.Name(), Findings: []Finding{}, Nodes: []NodeInfo{}}
 	h.Alone = n.Room().Ledger.Alone()
@@ -216,8 +216,8 @@ func (h *Health) setStatus(s *ledger.HubStatus) {
 		h.addFinding("directory", "the directory of "+cmp.Or(p.Hub, "the hub")+" "+p.What, p.Do)
 	}
 	if s.ProgramsWait != "" {
-		h.addFinding("trouble", "large programs wait for room at the hub: "+s.ProgramsWait,
-			"make room in the hub's --dir, or without one in its DISTGEAR_PAGE_DIR; or end a run with distgear programs stop")
+		h.addFinding("trouble", "large programs wait for disk space at the hub: "+s.ProgramsWait,
+			"free disk space in the hub's --dir, or without one in its DISTGEAR_PAGE_DIR; or end a run with distgear programs stop")
 	}
 }
 

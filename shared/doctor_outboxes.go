@@ -24,11 +24,11 @@ func (h *Health) checkOutboxes(ctx context.Context, n *distgear.Node) {
 		name := fmt.Sprintf("outbox %q at node %s", t.Table, t.Node)
 		if t.Stuck != "" && !stuck[t.Table] {
 			stuck[t.Table] = true
-			h.addFinding("backlog", name+" is held up; "+t.Stuck, "remove the cause; the rows stay in the table, and then go on by themselves")
+			h.addFinding("backlog", name+" is held up; "+t.Stuck, "remove the cause; the rows stay in the table, and are then forwarded automatically")
 		}
 		if t.Refused > 0 && !refused[t.Table] {
 			refused[t.Table] = true
-			h.addFinding("parked", fmt.Sprintf("%s has %d refused rows: they wait for a person", name, t.Refused),
+			h.addFinding("parked", fmt.Sprintf("%s has %d refused rows: they wait for an operator", name, t.Refused),
 				"Outbox.Refused lists them, and so does the table's column `reason`; then call Outbox.Retry or Discard")
 		}
 	}

@@ -38,7 +38,7 @@ func NewElection(n *distgear.Node, name string) *Election {
 // address, not a document, because it is sent to all observers.
 const maxValue = 4096
 
-// A Leader describes who leads an Election. The zero value means that nobody leads.
+// A Leader describes who leads an Election. The zero value means that there is no leader.
 type Leader struct {
 	Value string // as passed to Campaign
 	Token Token  // of its Leadership
@@ -55,7 +55,7 @@ func (e *Election) Campaign(ctx context.Context, value string) (Leadership, erro
 	return Leadership{g}, err
 }
 
-// TryCampaign makes the caller the leader if nobody leads now, and reports whether it
+// TryCampaign makes the caller the leader if there is no leader, and reports whether it
 // did. ctx limits the time for the round trip to the hub.
 func (e *Election) TryCampaign(ctx context.Context, value string) (Leadership, bool, error) {
 	g, ok, err := e.campaign(ctx, value, true)
@@ -91,7 +91,7 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 }
 
 // Observe returns an iterator over the leaders: first the present one, then each new
-// one. It yields the zero Leader when nobody leads. A slow loop may miss leaders, but
+// one. It yields the zero Leader when there is no leader. A slow loop may miss leaders, but
 // not the latest one.
 //
 // The iterator ends after it has yielded an error, which is the cause of ctx or

@@ -37,9 +37,9 @@ func (h *Health) checkLedger() {
 	case !l.Open:
 		h.addFinding("no-ledger", "the ledger is not open: shared objects do not work", "see that the NATS has JetStream; the hub's log says why")
 	case l.Trouble != "":
-		do := "start the hubs that are away, so that most of them run; look for a full disk"
+		do := "start the hubs that are down, so that most of them run; look for a full disk"
 		if strings.Contains(l.Trouble, "cannot store") { // the text of broker.ErrStorage
-			do = "the hub or its NATS server has a full disk, or has reached the limit that is named: make room, or raise the limit"
+			do = "the hub or its NATS server has a full disk, or has reached the limit that is named: free disk space, or raise the limit"
 		}
 		h.addFinding("trouble", "the ledger stores nothing now: "+l.Trouble, do)
 	}
@@ -58,17 +58,17 @@ func (h *Health) checkHubs() {
 
 	switch {
 	case hubs == 1:
-		h.addNote("one-hub", "there is one hub: while it is away nothing shared goes on",
-			"nothing, if that is meant to be; else run three: stop the programs and this hub, move its data with `distgear restore DIR NEW --hubs h1,h2,h3` "+
+		h.addNote("one-hub", "there is one hub: while it is down, shared objects and durable work are unavailable",
+			"nothing, if that is intended; otherwise run three: stop the programs and this hub, move its data with `distgear restore DIR NEW --hubs h1,h2,h3` "+
 				"(for a hub in memory, DIR is a `distgear backup`), and start each with `distgear hub --name h1 --dir NEW/h1 --route HOST:PORT --peers ROUTE,ROUTE,ROUTE`")
 	case l.Standbys == 0:
-		h.addFinding("no-standby", fmt.Sprintf("no other of the %d hubs is there: when this one ends nothing goes on", hubs), "start the other hubs")
+		h.addFinding("no-standby", fmt.Sprintf("no other of the %d hubs is up: if this one stops, the cluster is unavailable", hubs), "start the other hubs")
 	case l.Standbys < hubs-1:
-		h.addFinding("no-standby", fmt.Sprintf("%d of %d hubs are there: if one more ends nothing goes on", l.Standbys+1, hubs), "start the hub that is away")
+		h.addFinding("no-standby", fmt.Sprintf("%d of %d hubs are up: if one more stops, the cluster is unavailable", l.Standbys+1, hubs), "start the hub that is down")
 	}
 
 	if len(l.Behind) > 0 {
-		h.addFinding("behind", fmt.Sprintf("the copy of the ledger at %s is not up to date: if another hub ends nothing goes on", strings.Join(l.Behind, " and at ")),
+		h.addFinding("behind", fmt.Sprintf("the copy of the ledger at %s is not up to date: if another hub stops, the cluster is unavailable", strings.Join(l.Behind, " and at ")),
 			"wait a moment if it has just been started; else look into its log: its disk may be full")
 	}
 
@@ -77,7 +77,7 @@ func (h *Health) checkHubs() {
 		if l.Replicas > 1 {
 			what = "the ledger is in the memory of the hubs: what is shared is lost when most of them end"
 		}
-		h.addNote("memory", what, "nothing, if that is meant to be; else "+giveDirectory)
+		h.addNote("memory", what, "nothing, if that is intended; otherwise "+giveDirectory)
 	}
 }
 
@@ -125,7 +125,7 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 		waiting, do := waitingTasks(e), "have a program call its Work with their actions"
 		switch {
 		case waiting > 0 && e.Workers == 0:
-			h.addFinding("no-worker", fmt.Sprintf("%s has %d tasks that wait, and nobody works for it", name, waiting), do)
+			h.addFinding("no-worker", fmt.Sprintf("%s has %d tasks that wait, and it has no workers", name, waiting), do)
 		case len(e.Unserved) > 0:
 			h.addFinding("no-worker", fmt.Sprintf("%s has tasks%s that wait, and no worker offers their actions: %s", name, orSchedules(e), strings.Join(e.Unserved, ", ")), do)
 		}
@@ -134,8 +134,8 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 		h.checkFailedTasks(e)
 
 		if e.Parked > 0 {
-			h.addFinding("parked", fmt.Sprintf("%s has %d parked tasks: they wait for a person", name, e.Parked),
-				fmt.Sprintf("`distgear tasks %s --state parked` lists them, `distgear tasks show %s ID` tells why; then `distgear tasks retry %s ID`, or `cancel`", e.Name, e.Name, e.Name))
+			h.addFinding("parked", fmt.Sprintf("%s has %d parked tasks: they wait for an operator", name, e.Parked),
+				fmt.Sprintf("`distgear tasks %s --state parked` lists them, `distgear tasks show %s ID` shows why; then `distgear tasks retry %s ID`, or `cancel`", e.Name, e.Name, e.Name))
 		}
 	}
 }
@@ -150,14 +150,14 @@ func (h *Health) checkDurableRuns(e *tasks.ExecutorInfo) {
 		h.addFinding("no-worker", "durable runs"+orSchedules(e)+" wait, and no node handles their events: "+events, "start a program that handles "+events)
 	case waiting > 0 && e.Workers == 0:
 		h.addFinding("no-worker", fmt.Sprintf("durable runs wait, and no node handles their events: %d", waiting),
-			"start a program that handles them: `distgear runs list --state waiting` tells their events")
+			"start a program that handles them: `distgear runs list --state waiting` shows their events")
 	}
 	h.checkMissingWorkers(e)
 	h.checkRunBacklogs(e)
 
 	if e.Parked > 0 {
-		h.addFinding("parked", fmt.Sprintf("durable runs wait for a person: %d are parked", e.Parked),
-			"`distgear runs list --state parked` lists them, `distgear runs show ID` tells why; then `distgear runs adopt ID` lets one go on, "+
+		h.addFinding("parked", fmt.Sprintf("durable runs wait for an operator: %d are parked", e.Parked),
+			"`distgear runs list --state parked` lists them, `distgear runs show ID` shows why; then `distgear runs adopt ID` resumes one, "+
 				"or `distgear runs cancel ID` ends it")
 	}
 }

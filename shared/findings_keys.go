@@ -43,7 +43,7 @@ func (h *Health) checkKeys(node *nodeapi.Node, executors []tasks.ExecutorInfo) {
 		}
 	}
 	if len(keyless) > 0 {
-		h.addFinding("no-key", "some nodes seal their values, and send no work to those without a key: "+fault.Names(keyless), giveKeys)
+		h.addFinding("no-key", "some nodes encrypt their values, and send no work to those without a key: "+fault.Names(keyless), giveKeys)
 	}
 }
 

@@ -15,7 +15,7 @@ const staleNumbers = "after a restore, IDs and revisions may be given a second t
 func (h *Health) checkLevels() {
 	l := &h.Ledger
 	if len(l.HubLevels) == 0 {
-		what := fmt.Sprintf("hub %s is of a release without feature levels: %s", h.Hub.Name, staleNumbers)
+		what := fmt.Sprintf("hub %s runs a release without feature levels: %s", h.Hub.Name, staleNumbers)
 		if l.Standbys == 0 {
 			h.addNote("level", what, "upgrade it")
 			return
@@ -35,7 +35,7 @@ func (h *Health) checkLevels() {
 		agree = false
 		what := fmt.Sprintf("hub %s states a lower feature level than %d, which other hubs understand", name, highest)
 		if level == int(proto.LevelFirst) {
-			what += ": it would lose transactions, tuple spaces, blackboards and durable woven programs, so these are refused"
+			what += ": it would lose transactions, tuple spaces, blackboards and durable program runs, so these are refused"
 		}
 		h.addFinding("level", what, fmt.Sprintf("upgrade hub %s, or start it without --max-level", name))
 	}
@@ -47,7 +47,7 @@ func (h *Health) checkLevels() {
 		h.addNote("level", fmt.Sprintf("the hubs keep to feature level %d: %s", highest, lacking),
 			"upgrade them, or start them without --max-level when the earlier release need not return")
 	case len(l.HubLevels) < h.Hub.Hubs:
-		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+lacking, "start the hub that is away")
+		h.addNote("level", "a hub has not stated its feature level yet, so the cluster's does not rise: "+lacking, "start the hub that is down")
 	}
 }
 
@@ -73,12 +73,12 @@ func lackingAt(level int) string {
 		return retention
 	}
 
-	lacking := "durable runs of woven programs have survival switched off"
+	lacking := "durable runs of unchanged programs have survival switched off"
 	if level < int(proto.LevelCopies) {
 		lacking = "copies of a server are refused, and " + lacking
 	}
 	if level < int(proto.LevelHeap) {
-		lacking = "new builds of woven programs cannot run durably or as copies"
+		lacking = "new builds of unchanged programs cannot run durably or as copies"
 	}
 	if level < int(proto.LevelHistory) {
 		lacking = staleNumbers + ", and " + lacking

@@ -29,7 +29,7 @@ func (h *Health) checkRoom(executors []tasks.ExecutorInfo) {
 	if h.Ledger.Tier == "memory" || h.Alone {
 		do = giveDirectory + ", or more memory"
 	}
-	h.addFinding("no-room", fmt.Sprintf("new durable runs and tasks are refused: the hub has no room to keep more that have ended; these take %.1f MiB", float64(bytes)/(1<<20)),
+	h.addFinding("no-room", fmt.Sprintf("new durable runs and tasks are refused: the hub has no space to keep more that have ended; these take %.1f MiB", float64(bytes)/(1<<20)),
 		do+"; raise its --retain-size if that is set; or wait until old ones expire, and shorten Retain for later ones")
 }
 
@@ -45,8 +45,8 @@ func (h *Health) checkStuck(executors []tasks.ExecutorInfo, onNodes int) {
 	}
 
 	h.addFinding("stuck", fmt.Sprintf("runs are stuck, because an undo or a step after a pivot keeps failing: %d", stuck),
-		"`distgear runs list --state stuck` lists them, `distgear runs show ID` tells why; remove the cause. They are tried again slowly, "+
-			"unless the failure is permanent; `distgear runs undo ID STEP retry` tries at once, and `skip` or `done` gives up")
+		"`distgear runs list --state stuck` lists them, `distgear runs show ID` shows why; remove the cause. They are tried again slowly, "+
+			"unless the failure is permanent; `distgear runs undo ID STEP retry` retries immediately, and `skip` or `done` gives up")
 }
 
 // checkMissingWorkers adds a finding for each action that runs wait for in vain, or a note if the wait is young.
@@ -57,10 +57,10 @@ func (h *Health) checkMissingWorkers(e *tasks.ExecutorInfo) {
 		waited := time.Duration(max(e.Now-m.Since, 0)) * time.Millisecond
 		since := time.UnixMilli(e.Zero + m.Since).UTC().Format(time.RFC3339)
 		what := fmt.Sprintf("durable runs wait for a worker of %s: %d, since %s (%v)", worker, m.Runs, since, waited.Round(time.Second))
-		do := "start a node that handles " + worker + ": the runs then go on by themselves"
+		do := "start a node that handles " + worker + ": the runs then resume automatically"
 
 		if waited < usualWait {
-			h.addNote("no-worker", what, "nothing, if a deploy is under way; else "+do)
+			h.addNote("no-worker", what, "nothing, if a deploy is in progress; otherwise "+do)
 		} else {
 			h.addFinding("no-worker", what, do)
 		}
@@ -129,7 +129,7 @@ func (h *Health) checkFailedTasks(e *tasks.ExecutorInfo) {
 	if len(recent) == tasks.MaxTroubles {
 		count += " or more"
 	}
-	h.addFinding("failed", fmt.Sprintf("executor %q has tasks that have failed for good in the last hour: %s; the latest is %q of %q, %v ago: %q",
+	h.addFinding("failed", fmt.Sprintf("executor %q has tasks that have failed permanently in the last hour: %s; the latest is %q of %q, %v ago: %q",
 		e.Name, count, last.ID, last.Kind, ago(last).Round(time.Second), last.Message),
 		fmt.Sprintf("`distgear tasks %s --state failed` lists them while RetainFailed lasts; remove the cause, then `distgear tasks retry %s ID`", e.Name, e.Name))
 }

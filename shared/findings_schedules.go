@@ -17,9 +17,9 @@ func (h *Health) checkBlockedSchedules(e *tasks.ExecutorInfo) {
 
 		what := fmt.Sprintf("schedule %q starts nothing until %s %s has ended", name, noun, b.Task)
 		if b.Parked {
-			h.addFinding("parked", what+", which is parked", show+" tells why; let it go on, or cancel it")
+			h.addFinding("parked", what+", which is parked", show+" shows why; resume it, or cancel it")
 		} else {
-			h.addNote("backlog", what, "nothing, if it may take so long; else "+show+" tells what it waits for")
+			h.addNote("backlog", what, "nothing, if it may take this long; otherwise "+show+" shows what it waits for")
 		}
 	}
 }

@@ -111,7 +111,7 @@ func TestDoctor_Executors(t *testing.T) {
 	}{
 		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Ready: 2, Workers: 1, Leased: 1, Ended: 3}}, ""},
 		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Workers: 0, Ended: 3}}, ""},
-		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Ready: 1, Delayed: 1}}, `no-worker: executor "a" has 2 tasks that wait, and nobody works for it`},
+		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Ready: 1, Delayed: 1}}, `no-worker: executor "a" has 2 tasks that wait, and it has no workers`},
 		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Ready: 1}, Node: "n"}, `no-worker: executor "a" at node n has 1 tasks`},
 		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Ready: 1, Workers: 2, Unserved: []string{"x", "y"}}}, `no-worker: executor "a" has tasks that wait, and no worker offers their actions: x, y`},
 		{tasks.ExecutorInfo{ExecutorState: tasks.ExecutorState{Name: "a", Parked: 4}}, `parked: executor "a" has 4 parked tasks`},

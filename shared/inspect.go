@@ -62,7 +62,7 @@ type ObjectInfo struct {
 	Waiting int                `json:"waiting"`         // number of callers that wait
 	Value   int64              `json:"value,omitempty"` // of a counter, latch or wait group; 1 for a Once that is done
 
-	// Where the hub that answers keeps the keys and values of a map, or of a program's store.
+	// Where the responding hub keeps the keys and values of a map, or of a program's store.
 	InMemory  int64  `json:"in_memory,omitempty"`  // bytes
 	OnDisk    int64  `json:"on_disk,omitempty"`    // bytes
 	DiskReads uint64 `json:"disk_reads,omitempty"` // entries read from disk since that hub loaded the ledger
@@ -93,7 +93,7 @@ type QueueInfo struct {
 	Length   int    `json:"length"`
 	Capacity int    `json:"capacity,omitempty"` // 0 if the queue is unbounded
 	Takers   int    `json:"takers"`             // number of callers that wait for an item
-	Putters  int    `json:"putters"`            // number of callers that wait for room
+	Putters  int    `json:"putters"`            // number of callers that wait for free capacity
 }
 
 // A SessionInfo describes a node's session with the ledger as the hub knows it.

@@ -37,7 +37,7 @@ func NewLatch(n *distgear.Node, name string, count int) *Latch {
 
 // CountDown counts an ID, which has 1 to 256 bytes, and returns how many IDs are
 // still missing. Counting an ID again has no effect. CountDown may therefore be
-// called again after any error, and by itself continues after the loss of a
+// called again after any error, and continues automatically after the loss of a
 // session.
 func (l *Latch) CountDown(ctx context.Context, id string) (missing int, err error) {
 	if id == "" || len(id) > objects.MaxName {

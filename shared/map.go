@@ -21,12 +21,12 @@ import (
 //
 // Changes, LoadLatest and Len are linearizable. Each takes a round trip to the hub.
 //
-// Load is answered from the node's memory if the node has read the entry before and
-// nobody has changed it since. For that, the hub notifies the nodes that keep an entry
+// Load is served from the node's memory if the node has read the entry before and
+// it has not changed since. For that, the hub notifies the nodes that keep an entry
 // when it changes. The consequences are:
 //
-//   - A node sees its own changes at once.
-//   - Whoever holds a lock sees everything that was written under this lock before, on
+//   - A node sees its own changes immediately.
+//   - The holder of a lock sees everything that was written under this lock before, on
 //     any node.
 //   - Without a lock, Load may miss what another node has just written, for as long as a
 //     message takes.
@@ -101,8 +101,8 @@ type storeOptions struct {
 // A TTL is the time after which an entry expires if it is not stored again. It is rounded
 // up to a millisecond. A TTL that is not positive is refused with ErrInvalid.
 //
-// The time is measured by the ledger. It continues when another hub takes over, and stands
-// still while there is no hub.
+// The time is measured by the ledger. It continues when another hub takes over, and pauses
+// while there is no hub.
 type TTL time.Duration
 
 func (t TTL) apply(o *storeOptions) { o.ttl = time.Duration(t) }
@@ -236,7 +236,7 @@ func (m *Map[K, V]) Delete(ctx context.Context, key K) (bool, error) {
 // it did. Revision 0 is refused with ErrInvalid.
 func (m *Map[K, V]) CompareAndDelete(ctx context.Context, key K, rev Revision) (bool, error) {
 	if rev == 0 {
-		return false, fmt.Errorf("%w: revision 0 is no entry", ErrInvalid)
+		return false, fmt.Errorf("%w: no entry has revision 0", ErrInvalid)
 	}
 
 	a, err := m.impl.Ask(ctx, objects.MapOp{What: "compare and delete", Verb: proto.VerbMapDelete, Rev: uint64(rev)}, key)
@@ -410,7 +410,7 @@ type Change[K comparable, V any] struct {
 // distgear.ErrOverloaded.
 //
 // ErrOverloaded means that the loop was too slow: it was 8,192 changes or 8 MiB behind, or
-// the node was 32 MiB behind the hub. Nobody waits for a slow loop. Call Watch again, and
+// the node was 32 MiB behind the hub. Writers do not wait for a slow loop. Call Watch again, and
 // then read the present value.
 func (m *Map[K, V]) Watch(ctx context.Context, key K) iter.Seq2[Change[K, V], error] {
 	return m.decodeChanges(m.impl.Watch(ctx, key))

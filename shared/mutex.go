@@ -25,7 +25,7 @@ import (
 // Unlock wakes the next goroutine. A sync.Mutex lets the running goroutine lock it
 // again, and is many times faster when several goroutines want it all the time.
 //
-// A mutex that nobody holds and no variable refers to takes no memory, neither on
+// An unlocked mutex that no variable refers to takes no memory, neither on
 // the node nor at the hub.
 type Mutex struct {
 	lock *objects.Lock
@@ -54,7 +54,7 @@ func (m *Mutex) Lock(ctx context.Context) (Lease, error) {
 	return acquire(ctx, m.lock, lockcache.Write)
 }
 
-// TryLock locks m if nobody uses it now, and reports whether it did. This may
+// TryLock locks m if it is not in use, and reports whether it did. This may
 // take a message to the hub and another one to the node that used m last; ctx
 // limits the time for them.
 func (m *Mutex) TryLock(ctx context.Context) (Lease, bool, error) {
@@ -103,7 +103,7 @@ func (m *RWMutex) Lock(ctx context.Context) (Lease, error) {
 	return acquire(ctx, m.lock, lockcache.Write)
 }
 
-// TryLock locks m for writing if nobody uses it now, and reports whether it did;
+// TryLock locks m for writing if it is not in use, and reports whether it did;
 // see Mutex.TryLock.
 func (m *RWMutex) TryLock(ctx context.Context) (Lease, bool, error) {
 	return tryAcquire(ctx, m.lock, lockcache.Write)

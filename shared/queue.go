@@ -29,11 +29,11 @@ import (
 //
 // When the context of a method ends, the method asks the hub for the outcome. Usually nothing
 // was put or taken. If the operation had just succeeded, the method returns its result as if
-// the context had not ended. If the hub does not answer within a tenth of a second (up to a
-// second where its answers take long), the error wraps the cause of the context and
+// the context had not ended. If the hub does not respond within a tenth of a second (up to a
+// second if its latency is high), the error wraps the cause of the context and
 // distgear.ErrUnknown: the item may be in the queue or not, and an item that was taken goes
 // back to the end of the queue. Offer, Poll, Peek, Len and Drain do not ask the hub. They
-// return at once, with the outcome unknown; items that Poll or Drain took go back likewise.
+// return immediately, with the outcome unknown; items that Poll or Drain took go back likewise.
 //
 // # Items
 //
@@ -48,7 +48,7 @@ const MaxItems = 10_000_000
 
 // NewQueue returns the queue with the given name and capacity. It does no I/O.
 //
-// With capacity 0 the queue is unbounded: nobody waits to put. When it has MaxItems, methods
+// With capacity 0 the queue is unbounded: a put never waits. When it has MaxItems, methods
 // that put return distgear.ErrOverloaded.
 //
 // Nodes may pass different capacities, as during a deploy; see Sizes in the package comment.
@@ -71,7 +71,7 @@ func (q *Queue[T]) Offer(ctx context.Context, item T) (bool, error) {
 
 // PutAll adds items at the end, in order. It waits while the queue is full. Items of others may
 // come between them. PutAll is faster than a Put for each item, because it does not wait for
-// each answer.
+// each response.
 //
 // It returns n, the number of items that are in the queue: these are the first n. With
 // ErrSessionLost there may be more.

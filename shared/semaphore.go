@@ -21,7 +21,7 @@ import (
 //
 // The hub never grants more permits than there are. Callers are served in the
 // order in which the hub receives their requests, so that small requests do not
-// delay a large one for ever. When a node leaves or is lost, its permits are free
+// delay a large one indefinitely. When a node leaves or is lost, its permits are free
 // again; see also Permits.Lost.
 //
 // Acquire takes a round trip to the hub, and Release one message.
@@ -54,7 +54,7 @@ func (s *Semaphore) Acquire(ctx context.Context, k int) (Permits, error) {
 	return Permits{g}, err
 }
 
-// TryAcquire acquires k permits if they are free now and nobody waits for permits.
+// TryAcquire acquires k permits if they are free now and no caller is waiting for permits.
 // It reports whether it did. ctx limits the time for the round trip to the hub.
 func (s *Semaphore) TryAcquire(ctx context.Context, k int) (Permits, bool, error) {
 	g, ok, err := s.acquire(ctx, k, true)

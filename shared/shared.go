@@ -12,7 +12,7 @@
 //	q := shared.NewQueue[Job](n, "jobs", 100) // holds at most 100 items
 //	err = q.Put(ctx, job)                     // waits while the queue is full
 //
-// [Atomically] changes several objects at once, or none of them.
+// [Atomically] changes several objects together, or none of them.
 //
 // # Names
 //
@@ -21,7 +21,7 @@
 // for another kind, or for a barrier or latch of another size, fails with ErrMismatch.
 //
 // An object exists until Destroy is called, or until nothing distinguishes it
-// from a new one: it is empty, nobody holds it and nobody waits for it.
+// from a new one: it is empty, and has no holders and no waiters.
 //
 // A node remembers each object that it has used until the object is destroyed,
 // by any node, or until the node leaves, and so does the hub. So destroy an object
@@ -85,7 +85,7 @@
 // unknown. Later operations use a new session.
 //
 // A node that leaves first stops the holders of its locks, and then waits for the
-// answers to its operations; see distgear.Node.Leave. Waits end with
+// responses to its operations; see distgear.Node.Leave. Waits end with
 // distgear.ErrLeft, and have taken nothing.
 package shared
 

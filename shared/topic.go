@@ -28,7 +28,7 @@ import (
 // A subscriber gets every message that is published while it is subscribed, once and in
 // order. Messages are not stored: a message without subscribers is lost. Messages that a
 // subscriber has not read yet wait in the memory of its node. A subscriber that is too slow is
-// cut off with ErrSlow, and delays nobody else.
+// cut off with ErrSlow, and delays no other subscriber.
 //
 // All users of a name should use the same T. A message that cannot be decoded into T is
 // reported as ErrMismatch.
@@ -53,7 +53,7 @@ type Message[T any] struct {
 	Value T
 
 	// Number grows by 1 with each message of the topic. It may grow by more after Destroy,
-	// and while nobody is subscribed.
+	// and while the topic has no subscribers.
 	Number uint64
 
 	Publisher PublisherID

@@ -25,7 +25,7 @@ const MaxTxReads = 1000
 type TxOption interface{ attempts() int }
 
 // Attempts is how often in a row a transaction may be overtaken before it fails with ErrConflict.
-// The default is 100, which takes about ten seconds. The count begins anew after each wait.
+// The default is 100, which takes about ten seconds. The count is reset after each wait.
 type Attempts int
 
 func (a Attempts) attempts() int { return int(a) }
@@ -90,7 +90,7 @@ func (tx *Tx) Wait() error { return tx.impl().Wait() }
 type Step func(tx *Tx)
 
 // Commit makes all changes among the steps if all conditions hold, in one round trip. Otherwise, or if
-// a queue has no room, it changes nothing and returns a *ConflictError. Conditions are about the state
+// a queue is full, it changes nothing and returns a *ConflictError. Conditions are about the state
 // before the changes, wherever they stand. Other errors are those of Atomically.
 //
 //	err := shared.Commit(ctx, n,
@@ -113,7 +113,7 @@ func Commit(ctx context.Context, n *distgear.Node, steps ...Step) error {
 type ConflictError struct {
 	Object   string // the name of the object that was not as expected, in the last attempt
 	Key      string // as JSON, if the object is a map
-	Full     bool   // the object is a queue without room
+	Full     bool   // the object is a full queue
 	Attempts int
 }
 
@@ -126,7 +126,7 @@ func (e *ConflictError) Error() string {
 
 	switch {
 	case e.Full:
-		return fmt.Sprintf("%v: %s has no room; nothing was changed", ErrConflict, what)
+		return fmt.Sprintf("%v: %s is full; nothing was changed", ErrConflict, what)
 	case e.Attempts == 1:
 		return fmt.Sprintf("%v: %s is not as the transaction expected; nothing was changed", ErrConflict, what)
 	}

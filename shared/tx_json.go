@@ -35,7 +35,7 @@ const (
 //	{"read": [{"value": 3}], "then": [{"revision": 8}]}
 //
 // A failure that one step has caused is a *StepError. It wraps ErrConflict if a condition does not hold, an
-// item or entry is missing, or a queue has no room. Other errors are those of Atomically.
+// item or entry is missing, or a queue is full. Other errors are those of Atomically.
 //
 // The node opens none of the objects, so the program may use their names with any types. A process that is
 // alone returns ErrNoObject for a map or queue that its program has not made. Objects whose names begin

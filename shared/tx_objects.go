@@ -83,7 +83,7 @@ type QueueTx[T any] struct {
 // In returns the queue as a transaction sees it.
 func (q *Queue[T]) In(tx *Tx) QueueTx[T] { return QueueTx[T]{q.impl, tx} }
 
-// Put adds an item at the end. If the queue has no room at the commit, the transaction waits for room
+// Put adds an item at the end. If the queue is full at the commit, the transaction waits for space
 // and runs again. Transactions that only put do not overtake each other.
 func (t QueueTx[T]) Put(item T) { t.impl.PutIn(t.tx.impl(), item) }
 

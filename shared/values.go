@@ -80,7 +80,7 @@ func SearchKeys(ctx context.Context, n *distgear.Node, name, text, after string,
 	case text != "" && kind != proto.KindMap.String():
 		return ValuePage{}, fmt.Errorf("%w: %q is a %s, and only a map has keys to search", distgear.ErrInvalid, name, kind)
 	case text != "" && !in.Page.Searched:
-		return ValuePage{}, fmt.Errorf("%w: the hub is of a release that cannot search keys: upgrade it", distgear.ErrInvalid)
+		return ValuePage{}, fmt.Errorf("%w: the hub runs a release that cannot search keys: upgrade it", distgear.ErrInvalid)
 	default:
 		return ValuePage{kind, convert(in.Page.Values, valueInfoOf), in.Page.Next, in.Page.Examined}, nil
 	}

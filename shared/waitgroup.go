@@ -24,7 +24,7 @@ import (
 // another node can count down instead, or a Barrier, which breaks.
 //
 // There is no method Go as in package sync: if the session were lost before the
-// final Done, nobody would get the error.
+// final Done, no caller would get the error.
 type WaitGroup struct{ base *objects.Base }
 
 // NewWaitGroup returns the wait group with the given name. It does no I/O.

@@ -51,7 +51,7 @@ func (s *Space[T]) claim(ctx context.Context, lease time.Duration, wait bool, pa
 	return c, err
 }
 
-// Confirm removes the entry for good.
+// Confirm removes the entry permanently.
 func (c *Claim[T]) Confirm(ctx context.Context) error {
 	return c.space.impl.ChangeClaim(ctx, "confirm", proto.VerbSpaceConfirm, c.claim, 0)
 }
@@ -71,7 +71,7 @@ func (c *Claim[T]) Extend(ctx context.Context, lease time.Duration) error {
 }
 
 // ConfirmIn confirms the claim when a transaction commits. If the claim has ended by then, the transaction
-// fails with shared.ErrNotHeld. If the transaction fails for another reason, the claim goes on.
+// fails with shared.ErrNotHeld. If the transaction fails for another reason, the claim remains valid.
 func (c *Claim[T]) ConfirmIn(tx *shared.Tx) { c.space.impl.ConfirmIn(c.space.In(tx).tx(), c.claim) }
 
 // ThenConfirm is ConfirmIn as a step. This records the result of each job exactly once:

@@ -41,7 +41,7 @@ func (s *Space[T]) TryTakeUpTo(ctx context.Context, n int, patterns ...Pattern) 
 	return s.takeMany(ctx, 1, n, false, patterns)
 }
 
-// TakeExactly removes the first n matches at once, or none. It waits until there are so many, and holds
+// TakeExactly removes the first n matches atomically, or none. It waits until there are n, and holds
 // none back meanwhile: takers that need fewer may keep it waiting. If the matches have more than 690 KiB,
 // it returns shared.ErrInvalid.
 func (s *Space[T]) TakeExactly(ctx context.Context, n int, patterns ...Pattern) ([]T, error) {

@@ -15,7 +15,7 @@ type Info struct {
 	Claimed  int    `json:"claimed"`  // entries that workers have
 	Waiting  int    `json:"waiting"`  // callers that wait for a match
 	Watchers int    `json:"watchers"` // watches that are registered
-	Indexes  int    `json:"indexes"`  // that the answering hub has made
+	Indexes  int    `json:"indexes"`  // that the responding hub has made
 	Bytes    int64  `json:"bytes"`    // of the JSON of Entries
 }
 

@@ -35,13 +35,13 @@
 //
 // # Failures
 //
-// An entry that was taken is lost if its taker dies, or loses its session before the answer arrives. A
+// An entry that was taken is lost if its taker dies, or loses its session before the response arrives. A
 // node that has died counts as alive until its session has ended, after 9 s by default; until then its
 // waiting takers may still be given entries. Claims and transactions lose nothing. Neither does a node that
 // leaves: each taker gets its entry, or distgear.ErrLeft.
 //
 // When the context of a method that takes or claims ends, the method asks the hub for the outcome. If
-// it had just succeeded, it returns its result. If the hub does not answer in time, the error wraps
+// it had just succeeded, it returns its result. If the hub does not respond in time, the error wraps
 // distgear.ErrUnknown, and an entry that arrives later goes back to its place. Other methods that fail
 // with shared.ErrSessionLost or the cause of their context may have made their change or not.
 //
@@ -161,7 +161,7 @@ func (s *Space[T]) Write(ctx context.Context, v T, opts ...WriteOption) (ID, err
 	return ID(id), err
 }
 
-// WriteAll adds entries, all at once or none, and returns their IDs. Together they have at most 690 KiB.
+// WriteAll adds entries atomically, and returns their IDs. Together they have at most 690 KiB.
 func (s *Space[T]) WriteAll(ctx context.Context, values []T, opts ...WriteOption) ([]ID, error) {
 	ttl, err := s.ttlOf(opts)
 	if err != nil || len(values) == 0 {

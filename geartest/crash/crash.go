@@ -87,7 +87,7 @@ type End[Out any] struct {
 const maxFailures = 3
 
 // Everywhere runs the case that setUp returns with one death, at each point in turn. setUp is
-// called anew for each run, with that run's t.
+// called again for each run, with that run's t.
 func Everywhere[In, Out any](t *testing.T, setUp func(t *testing.T) Case[In, Out]) {
 	t.Helper()
 	(&explorer{run: caseRunner(setUp)}).explore(t, nil, 1)

@@ -303,11 +303,11 @@ var faulty = map[string]struct {
 		a.Undo = func(context.Context, distgear.Did[int, int]) error { return errors.New("no such order") }
 		return case1{Event: chain("order", a, b), Steps: handlers(a, b), Check: func(ends) {}}
 	}, []string{"the run does not end: it is stuck; step order/a is stuck: ", "no such order"}},
-	"a signal that nobody sends": {func(*testing.T) case1 {
+	"a signal that is never sent": {func(*testing.T) case1 {
 		return case1{Event: &event{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 			return in, r.Signal(ctx, "go", nil)
 		}}, Check: func(ends) {}}
-	}, []string{"it waits for a signal that nobody sends (Case.Signal): go"}},
+	}, []string{"it waits for a signal that is never sent (Case.Signal): go"}},
 	"an event as a step": {func(*testing.T) case1 {
 		s := newShop()
 		a := s.step("a", nil)

@@ -391,7 +391,7 @@ func signalOf(name string, v any) (journal.Signal, error) {
 // describeStall describes the state of a run that does not end.
 func (w *world) describeStall() string {
 	if w.owner == nil && w.lastRelease != nil && len(w.lastRelease.Signals) > 0 {
-		return "it waits for a signal that nobody sends (Case.Signal): " + strings.Join(w.lastRelease.Signals, ", ")
+		return "it waits for a signal that is never sent (Case.Signal): " + strings.Join(w.lastRelease.Signals, ", ")
 	}
 
 	rec, err := w.process.node.FindRun(w.t.Context(), runID)

@@ -26,7 +26,7 @@ func Check[S, In, Out any](t testing.TB, m Model[S, In, Out], h *History[In, Out
 	c := checker[S, In, Out]{m, ops}
 	if m.Audit != nil {
 		if err := m.Audit(ops); err != nil {
-			t.Errorf("the history of %d operations is not right: %v\n%s", len(ops), err, c.writeReport(t, nil))
+			t.Errorf("the history of %d operations is invalid: %v\n%s", len(ops), err, c.writeReport(t, nil))
 			return false
 		}
 	}

@@ -1,4 +1,4 @@
-// Package history records the operations of clients on an object, with the answers, and checks them
+// Package history records the operations of clients on an object, with the responses, and checks them
 // against a model of the object. The usual check is linearizability: the operations could have
 // happened one at a time. A model can require other properties as well.
 //
@@ -15,7 +15,7 @@
 // # Guarantees
 //
 // A history that [Check] rejects is wrong: the model allows no order of its operations, whenever
-// and whether the unknown ones took effect. If a history passes, the object may still have a fault
+// and whether the unknown ones took effect. If a history passes, the object may still have a bug
 // that this history does not show.
 //
 // # Failures
@@ -34,7 +34,7 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// An Op is one operation of a [History]: its client, input, answer and times.
+// An Op is one operation of a [History]: its client, input, response and times.
 type Op[In, Out any] struct {
 	Client  int // a client does one operation at a time; a Model may treat it as a holder
 	In      In
@@ -76,7 +76,7 @@ func (h *History[In, Out]) Begin(client int, in In) Pending[In, Out] {
 	return Pending[In, Out]{h, op}
 }
 
-// Done records that the operation was answered.
+// Done records that the operation has returned out.
 func (p Pending[In, Out]) Done(out Out) {
 	at := time.Since(p.h.began)
 	p.h.mu.Lock()
@@ -128,14 +128,14 @@ func (h *History[In, Out]) Ops() []Op[In, Out] {
 	return ops
 }
 
-// A Model specifies the answers that an object with the state S may give. A history is linearizable
+// A Model specifies the responses that an object with the state S may give. A history is linearizable
 // if the model allows its operations in some sequence, with each one taking effect at an instant
 // between its Call and its Return.
 type Model[S, In, Out any] struct {
 	// Init returns the initial state; nil means the zero S.
 	Init func() S
 
-	// Step returns the state after op, and whether op.Out is a valid answer in the state s. It must
+	// Step returns the state after op, and whether op.Out is a valid response in the state s. It must
 	// not modify s. If Step is nil, only Audit is checked.
 	//
 	// For an Unknown op, Step returns the state that op would produce, or s if op could do nothing,

@@ -22,7 +22,7 @@ const (
 	Downgrade LockVerb = "downgrade"
 )
 
-// Grant is the answer of a lock.
+// Grant is the response of a lock.
 type Grant struct {
 	OK    bool   // the lock was acquired
 	Token uint64 // zero if the lock has no tokens, or the token was not recorded
@@ -90,8 +90,8 @@ type PermitsIn struct {
 	Release bool
 }
 
-// SemaphoreModel returns the model of a semaphore with size permits. An acquire answers true if it
-// succeeds, and may answer false at any time.
+// SemaphoreModel returns the model of a semaphore with size permits. An acquire returns true if it
+// succeeds, and may return false at any time.
 func SemaphoreModel(size int) Model[int, PermitsIn, bool] {
 	return Model[int, PermitsIn, bool]{Step: func(used int, op Op[PermitsIn, bool]) (int, bool) {
 		switch {
@@ -124,7 +124,7 @@ type RegisterIn struct {
 	A, B int64
 }
 
-// Value is the answer of a register, a map or a queue.
+// Value is the response of a register, a map or a queue.
 type Value struct {
 	V  int64 // the value read, or the sum after Add
 	OK bool  // CompareAndSet succeeded, or the map's entry exists
@@ -328,7 +328,7 @@ type LatchIn struct {
 	Wait bool
 }
 
-// LatchModel returns the model of a latch that opens after count distinct IDs. A count-down answers
+// LatchModel returns the model of a latch that opens after count distinct IDs. A count-down returns
 // the number of IDs that are still missing.
 func LatchModel(count int) Model[uint64, LatchIn, int] {
 	return Model[uint64, LatchIn, int]{Step: func(seen uint64, op Op[LatchIn, int]) (uint64, bool) {
@@ -348,7 +348,7 @@ func LatchModel(count int) Model[uint64, LatchIn, int] {
 	}}
 }
 
-// Arrival is a barrier's answer to a party: the generation, and the party's index in it.
+// Arrival is a barrier's response to a party: the generation, and the party's index in it.
 type Arrival struct {
 	Generation uint64
 	Index      int

@@ -21,7 +21,7 @@
 //
 // # Failures
 //
-// Anything that would park the run in production, or end it at once, is reported as a
+// Anything that would park the run in production, or end it immediately, is reported as a
 // [*Difference]: a plan with another shape, a call that the handler adds or leaves out, a panic, or a
 // stored value that no longer fits its type. An unreadable file, a journal of a newer version and a
 // handler of another event cause other errors. Check waits for a handler that ignores its context.
@@ -57,14 +57,14 @@ type Journal struct {
 	Round uint64       `json:"round,omitempty"` // see distgear.Run.Round
 }
 
-// A Difference explains why a handler cannot resume a run: the run would be parked, or end at once.
+// A Difference explains why a handler cannot resume a run: the run would be parked, or end immediately.
 type Difference struct {
 	Run  record.RunID
 	Text string // may have several lines
 }
 
 // Error returns the run's ID and the explanation.
-func (d *Difference) Error() string { return fmt.Sprintf("run %s cannot go on: %s", d.Run, d.Text) }
+func (d *Difference) Error() string { return fmt.Sprintf("run %s cannot resume: %s", d.Run, d.Text) }
 
 // Record fetches the journal of a durable run from the ledger. It returns [distgear.ErrNoRun] if
 // the ledger does not know the run, and [distgear.ErrInvalid] if the run has ended and its journal
@@ -311,7 +311,7 @@ func (f *frontier) judge(ctx context.Context, a *appendRequest) (decided bool, e
 		case journal.Planned:
 			return true, f.unreachedError(fmt.Sprintf("it makes a plan %q", r.Shape.Name), f.awaitPlans(ctx, a.unreached))
 		default: // of a plan that the journal has
-			return true, f.unreachedError(fmt.Sprintf("it goes on with plan %q", f.lease.History.Plans[r.Plan].Shape.Name), f.awaitPlans(ctx, a.unreached))
+			return true, f.unreachedError(fmt.Sprintf("it continues with plan %q", f.lease.History.Plans[r.Plan].Shape.Name), f.awaitPlans(ctx, a.unreached))
 		}
 	}
 	return false, nil

@@ -79,7 +79,7 @@ func TestFormerly_Invalid(t *testing.T) {
 		must.Fail(t, s.hub.Handle(noting[int](s, "a", "b/c")), distgear.ErrInvalid, `"b/c"`)
 		must.Fail(t, s.hub.Handle(noting[int](s, "a", "a")), distgear.ErrInvalid, "Formerly repeats")
 		must.Fail(t, s.hub.Handle(noting[int](s, "a", "b"), noting[int](s, "b")), distgear.ErrInvalid, `"b" is handled here already`)
-		must.Fail(t, jobsOf(s.hub).Work(t.Context(), 1, noting[int](s, "a", "b"), noting[int](s, "b")), distgear.ErrInvalid, `"b" is there twice`)
+		must.Fail(t, jobsOf(s.hub).Work(t.Context(), 1, noting[int](s, "a", "b"), noting[int](s, "b")), distgear.ErrInvalid, `"b" is listed twice`)
 
 		type misspelt struct {
 			Cents int `distgear:"wsa=Amount"`

@@ -150,7 +150,7 @@ func TestConfined_NoWayRaisesTheHubsEvents(t *testing.T) {
 		"EveryWith": schedule.EveryWith(ctx, worker, "s", "@daily", lost, "ann", schedule.Config{Overlap: schedule.Skip}),
 		"RetryRun":  worker.RetryRun(ctx, "failed"),
 	} {
-		if !strings.Contains(fmt.Sprint(err), "the hub's to raise") {
+		if !strings.Contains(fmt.Sprint(err), "raised only by the hub") {
 			t.Errorf("%s: %v", way, err)
 		}
 	}

@@ -879,7 +879,7 @@ describe("console", () => {
     });
     const { tasks } = await cluster.api("executors/thumbnails/tasks?state=failed");
     await open("doctor");
-    await find(".notice", "failed for good").getByRole("link", { name: "Show the tasks" }).click();
+    await find(".notice", "failed permanently").getByRole("link", { name: "Show the tasks" }).click();
     await see(".counts [aria-pressed=true]", `Failed ${tasks.length}`);
     await see("td[data-label=Failed]", new RegExp(`^${tasks.length}$`));
     await see("tr", "corrupt", "not a JPEG");
