@@ -24,7 +24,7 @@ func TestHealth(t *testing.T) {
 		"hangs, with tickers": {each: func(v *vitals) { v.cpu += 5 * time.Millisecond }, killedAfter: 9, reason: "not responded"},
 		"computes":            {each: func(v *vitals) { v.cpu += 50 * time.Millisecond }, killedAfter: 90, reason: "not responded"},
 		"cut off":             {each: func(v *vitals) { v.heard++; v.cutOff = true }, killedAfter: 4, reason: "without its hub"},
-		"cannot shut down":    {each: func(v *vitals) { v.waitsForRoom = true }, interrupted: true, killedAfter: 4, reason: "room"},
+		"cannot shut down":    {each: func(v *vitals) { v.waitsForRoom = true }, interrupted: true, killedAfter: 4, reason: "space"},
 	} {
 		h := health{interval: time.Second, patience: 3 * time.Second, interrupted: test.interrupted}
 		v, seconds, reason := vitals{lease: 9 * time.Second}, 0, ""
