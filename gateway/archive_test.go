@@ -301,7 +301,7 @@ func TestNoRoom(t *testing.T) {
 		"/v1/executors/jobs/tasks?async&id=id": `{"action": "a", "durable": true}`,
 	} {
 		a := ask(t, "POST", base+path, body)
-		if a.status != 503 || !strings.Contains(a.body, "--retain-size") || !strings.Contains(a.body, "#overloaded") || !strings.Contains(a.body, `"never ran"`) {
+		if a.status != 503 || !strings.Contains(a.body, "--retain-bytes") || !strings.Contains(a.body, "#overloaded") || !strings.Contains(a.body, `"never ran"`) {
 			t.Errorf("%s: %v", path, a)
 		}
 	}

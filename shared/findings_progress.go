@@ -30,7 +30,7 @@ func (h *Health) checkRoom(executors []tasks.ExecutorInfo) {
 		do = giveDirectory + ", or more memory"
 	}
 	h.addFinding("no-room", fmt.Sprintf("new durable runs and tasks are refused: the hub has no space to keep more that have ended; these take %.1f MiB", float64(bytes)/(1<<20)),
-		do+"; raise its --retain-size if that is set; or wait until old ones expire, and shorten Retain for later ones")
+		do+"; raise its --retain-bytes if that is set; or wait until old ones expire, and shorten Retain for later ones")
 }
 
 // checkStuck adds a finding about stuck runs. The hub counts those that wait for their next attempt, and the

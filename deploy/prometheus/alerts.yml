@@ -144,7 +144,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The hub refuses new runs and tasks: it has no space for ended ones. Give it more disk, or raise --retain-size."
+          summary: "The hub refuses new runs and tasks: it has no space for ended ones. Give it more disk, or raise --retain-bytes."
 
       - alert: DistGearCommandsFailing
         expr: sum by (job, kind) (rate(distgear_commands_total{outcome!="ok"}[5m])) / sum by (job, kind) (rate(distgear_commands_total[5m])) > 0.1

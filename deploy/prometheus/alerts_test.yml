@@ -240,7 +240,7 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: bad, severity: critical}
-            exp_annotations: {summary: "The hub refuses new runs and tasks: it has no space for ended ones. Give it more disk, or raise --retain-size."}
+            exp_annotations: {summary: "The hub refuses new runs and tasks: it has no space for ended ones. Give it more disk, or raise --retain-bytes."}
 
   - interval: 1m
     input_series:

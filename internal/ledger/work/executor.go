@@ -347,7 +347,7 @@ func (x *Executor) submit(c *Call) {
 
 // noRoomReason explains the refusal of a new ID.
 const noRoomReason = "the hub has no room to keep further runs and tasks for their time after they have ended: " +
-	"give it more disk, or memory if it has no directory, or raise its --retain-size if that is set; a shorter Retain prevents this"
+	"give it more disk, or memory if it has no directory, or raise its --retain-bytes if that is set; a shorter Retain prevents this"
 
 // noRoomReason returns why an executor refuses a new ID.
 func (c *Call) noRoomReason() []byte {

@@ -35,7 +35,7 @@ func (c *checker) applyCAnywhere(entries []string) (unused []finding.Finding) {
 
 		if !isUsed {
 			f := finding.Finding{Kind: finding.Unused, Code: "unused-entry", Do: "remove it, unless it is meant for other packages"}
-			f.What = fmt.Sprintf("the setting c-anywhere lists %s, which is none of the checked packages with cgo", entry)
+			f.What = fmt.Sprintf("the setting c_anywhere lists %s, which is none of the checked packages with cgo", entry)
 			if len(others) > 0 {
 				f.Do = "name one of these: " + strings.Join(others, ", ")
 			}
