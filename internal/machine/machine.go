@@ -6,7 +6,7 @@
 // the ledger (internal/ledger/fsm); a process that is alone calls the same methods directly.
 //
 // The comment of a method lists its effects by [Code]. An effect goes to the caller, the parameter
-// who, unless the comment names another recipient. Marks such as L10 refer to docs/reference/guarantees.md.
+// who, unless the comment names another recipient. Marks such as L10 refer to docs/reference/library/objects.md.
 //
 // # Guarantees
 //

@@ -21,7 +21,7 @@
 //
 // # Guarantees
 //
-// This package keeps the promises of docs/reference/guarantees.md about plans, rollback and durable runs;
+// This package keeps the promises of docs/reference/library about plans, rollback and durable runs;
 // comments cite them by number (S4, D2). An owner sends no further step after the ledger has
 // refused one of its entries, or after it has released its lease.
 //

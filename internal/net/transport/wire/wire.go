@@ -47,7 +47,7 @@ var ErrMalformed = errors.New("wire: malformed message")
 // Outcome is how a command ended. The zero value is Unknown.
 type Outcome uint8
 
-// The outcomes; see docs/reference/guarantees.md.
+// The outcomes; see docs/reference/library/outcomes.md.
 const (
 	Unknown  Outcome = iota // nobody confirmed anything
 	OK                      // it ran and returned a result

@@ -19,7 +19,7 @@
 //
 // # Guarantees
 //
-// Numbers such as L4 refer to the rules in docs/reference/guarantees.md.
+// Numbers such as L4 refer to the rules in docs/reference/library/objects.md.
 //
 // Goroutines get the lock in the order in which they asked. Readers share it if no
 // writer stands between them (L4). While the node has the grant and the hub does not

@@ -14,7 +14,7 @@
 //
 // # Guarantees
 //
-// The rules are those of docs/reference/guarantees.md; comments cite them by number. In short:
+// The rules are those of docs/reference/library/plans.md; comments cite them by number. In short:
 //
 //   - A step starts only when all its prerequisites are OK (S2).
 //   - Without rollback, a failure skips the step's dependents and nothing else. With rollback, the
