@@ -105,7 +105,7 @@ func Parse(text string) (Entry, error) {
 	case !isWord(e.Word) || !isWord(e.Since):
 		return refuse("a word must be a name from the statement, such as leave or room.leave")
 	case e.Word == "" && e.Kind.IsPosition():
-		return refuse(fmt.Sprintf("want a name from the statement behind %s", e.Kind))
+		return refuse(fmt.Sprintf("want a name from the statement after %s", e.Kind))
 	case e.Since != "" && e.Kind == With:
 		return refuse("with records nothing, so it takes no since")
 	case !strings.Contains(strings.Trim(e.Function, "."), "."):

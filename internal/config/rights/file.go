@@ -67,7 +67,7 @@ func (f *File) reload() {
 	switch changed, err := f.load(); {
 	case err != nil && (err.Error() != f.lastFault || time.Since(f.loggedAt) >= time.Minute):
 		f.lastFault, f.loggedAt = err.Error(), time.Now()
-		f.log.Error("the rights file has a fault; the former rights stay in force", "file", f.path, "error", err)
+		f.log.Error("the rights file is invalid; the previous rights remain in force", "file", f.path, "error", err)
 	case changed:
 		f.lastFault = ""
 		f.log.Info("the rights file has changed", "file", f.path)

@@ -56,7 +56,7 @@ func parseYAML(data []byte) (*yaml.Node, error) {
 	// A file is empty for a moment while it is saved. That must not lock everybody out.
 	text := strings.ReplaceAll(strings.Join(lines, "\n"), "\u00a0", " ") // as pasted from a web page
 	if strings.TrimSpace(text) == "" {
-		return nil, errors.New("the file has no entries; write {} if nobody is meant")
+		return nil, errors.New("the file has no entries; write {} to admit nobody")
 	}
 
 	// `distgear token >> FILE` adds entries to a file that has admitted nobody so far.
@@ -79,7 +79,7 @@ func explainSyntax(lines []string, err error) error {
 	for i, line := range lines {
 		switch {
 		case strings.Contains(line, "\x00"):
-			return fmt.Errorf("line %d: the file goes on in UTF-16, as after >> in Windows PowerShell: add the entry with an editor", i+1)
+			return fmt.Errorf("line %d: the file continues in UTF-16, as after >> in Windows PowerShell: add the entry with an editor", i+1)
 		case strings.HasPrefix(line, "```"):
 			return fmt.Errorf("line %d: remove the ``` of Markdown", i+1)
 		case bareStar.MatchString(line):
@@ -109,7 +109,7 @@ func (p *parser) eachPair(n *yaml.Node, wanted string, visit func(key, value *ya
 	for pair := range slices.Chunk(n.Content, 2) {
 		key, lower := pair[0], strings.ToLower(pair[0].Value)
 		if line, ok := lines[lower]; ok {
-			p.fault(key, "%q is in line %d already", key.Value, line)
+			p.fault(key, "%q already appears in line %d", key.Value, line)
 			continue
 		}
 		lines[lower] = key.Line

@@ -120,10 +120,10 @@ func TestParse_NamesTheFault(t *testing.T) {
 		"a: {may: look, token: sha256:12}":  "64 hexadecimal",
 		"a: {may: look, certificate: *}":    "needs quotes",
 		"a: {may: look, certificate: a**}":  "more than one *",
-		"a: {may: look, may: hub}":          "in line 1 already",
+		"a: {may: look, may: hub}":          "already appears in line 1",
 		"a: {limits: {rate: 5,000}}":        "without commas",
 		"```yaml\na: {}\n```":               "line 1: remove the ```",
-		"a: {}\n\x00b\x00:\x00":             "line 2: the file goes on in UTF-16",
+		"a: {}\n\x00b\x00:\x00":             "line 2: the file continues in UTF-16",
 		"{}\n\na: {may: look}":              `line 3: "a" has neither`,
 		"a: [":                              "it is not YAML: ",
 
@@ -161,7 +161,7 @@ func TestFile_Reloads(t *testing.T) {
 				t.Errorf("%.20q has replaced the table", text)
 			}
 		}
-		if n := strings.Count(log.String(), "has a fault"); n != 3 {
+		if n := strings.Count(log.String(), "is invalid"); n != 3 {
 			t.Errorf("%d faults are logged, want 3:\n%s", n, &log)
 		}
 

@@ -29,8 +29,8 @@ func (v FlagValue) Set(text string) error {
 	return v.binding.setFlag(v.into, text)
 }
 
-// String returns "", so that the help shows no default besides the one in Usage.
-func (v FlagValue) String() string { return "" }
+// String returns the setting's value, or "" if it is not set.
+func (v FlagValue) String() string { return v.binding.format(v.into) }
 
 // Type returns the word that stands for the argument in the help.
 func (v FlagValue) Type() string { return v.binding.typeName() }

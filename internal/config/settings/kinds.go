@@ -78,6 +78,7 @@ type binding interface {
 	isLazy() bool
 	isSet(s *Settings) bool
 	isEmptyList(s *Settings) bool
+	format(s *Settings) string
 
 	// These replace the field's value, and leave it unchanged after an error.
 	setText(s *Settings, text string) error
@@ -100,6 +101,16 @@ func (b fieldBinding[T]) isSet(s *Settings) bool { return !reflect.ValueOf(*b.fi
 func (b fieldBinding[T]) isEmptyList(s *Settings) bool {
 	list, isList := any(*b.field(s)).([]string)
 	return isList && len(list) == 0
+}
+
+func (b fieldBinding[T]) format(s *Settings) string {
+	if !b.isSet(s) {
+		return ""
+	}
+	if list, isList := any(*b.field(s)).([]string); isList {
+		return strings.Join(list, ",")
+	}
+	return fmt.Sprint(*b.field(s))
 }
 
 func (b fieldBinding[T]) copyField(to, from *Settings) { *b.field(to) = *b.field(from) }

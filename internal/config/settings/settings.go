@@ -145,8 +145,9 @@ func (s *Settings) SetDefaults(defaults Settings) {
 func (s *Settings) merge(from *source) error {
 	var errs []error
 	for _, f := range from.faults {
-		isUnused := f.setting != nil && f.setting.value.isLazy() && f.setting.isSet(s)
-		if !isUnused {
+		// The source itself can have set the field through the replacement of a deprecated setting.
+		isOverridden := f.setting != nil && (f.setting.isSet(s) || f.setting.Deprecated && f.setting.isSet(&from.values))
+		if !isOverridden || !f.setting.value.isLazy() {
 			errs = append(errs, f.err)
 		}
 	}

@@ -58,13 +58,13 @@ var Groups = []Group{
 		{
 			Key: "cluster", Variable: "DISTGEAR_CLUSTER", Flag: "cluster", Field: "Cluster",
 			value: verbatim.as("name").in(func(s *Settings) *string { return &s.Cluster }),
-			Help:  "name of the cluster", Default: "`default`",
+			Help:  "name of the cluster", Default: "`\"default\"`",
 			Notes: "It has at most 64 letters, digits, `-` and `_`.",
 		},
 		{
 			Key: "name", Variable: "DISTGEAR_NAME", Flag: "name", Field: "Name",
 			value: verbatim.as("name").in(func(s *Settings) *string { return &s.Name }),
-			Help:  "name of the node, unique in the cluster", Default: "the host name and ten random letters",
+			Help:  "name of this node or process, unique in the cluster", Default: "derived from the host name",
 			Notes: "It has at most 128 characters: letters and digits, with `.`, `-` or `_` between them.",
 		},
 		{

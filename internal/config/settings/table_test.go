@@ -95,7 +95,7 @@ func TestFill_Overridden(t *testing.T) {
 }
 
 func TestFill_MapMemory(t *testing.T) {
-	for _, text := range []string{"map_memory: 2", "map_memory: 1\nmemory_budget: 2", "memory_budget: 2\nmap_memory: 1", "map_memory: 2\nmemory_budget: 0"} {
+	for _, text := range []string{"map_memory: 2", "map_memory: x\nmemory_budget: 2", "memory_budget: 2\nmap_memory: 1", "map_memory: 2\nmemory_budget: 0"} {
 		if s, err := OfFile(write(t, text)); err != nil || s.MemoryBudget != 2 {
 			t.Errorf("%q: %d, %v", text, s.MemoryBudget, err)
 		}

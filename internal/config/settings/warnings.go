@@ -24,7 +24,7 @@ func (s *Settings) warnIgnoredPlacement(env *Settings) {
 	if env.Hub == s.Hub && env.Serve == s.Serve || env.Serve == "" && sharesPort(s.Serve, env.Hub) {
 		return
 	}
-	s.warn("DISTGEAR_HUB and DISTGEAR_SERVE are not used: the program itself says where its node stands (Hub %q, Serve %q)", address.Redact(s.Hub), address.Redact(s.Serve))
+	s.warn("DISTGEAR_HUB and DISTGEAR_SERVE are not used: the program sets them itself (Hub %q, Serve %q)", address.Redact(s.Hub), address.Redact(s.Serve))
 }
 
 // warnMisspelled warns of variables and files that are not read because their names are slightly
@@ -82,7 +82,7 @@ func (s *Settings) warnContradictions() {
 		s.warn("Serve and Hub are both set: this process hosts a hub of its own at %s and does not join the one at %s; remove one of the two", address.Redact(s.Serve), address.Redact(s.Hub))
 	}
 	if s.Route != "" && s.Peers == "" && s.Serve != "" {
-		s.warn("Route is set and Peers is not: this is the only hub of its cluster, and nothing outlives it in others; set Peers to the routes of all three")
+		s.warn("Route is set and Peers is not: this is the only hub of its cluster, so there is no failover; set Peers to the routes of all three")
 	}
 	if s.MemoryBudget != 0 && s.Serve != "" && s.Dir == "" {
 		s.warn("MemoryBudget or MapMemory has no effect: a hub without Dir keeps everything in memory")
@@ -94,7 +94,7 @@ func (s *Settings) warnContradictions() {
 	externalNATS := strings.Contains(s.Serve, "://")
 	if s.Serve != "" && !externalNATS {
 		if s.Credentials != "" {
-			s.warn("Credentials have no effect: they are for a NATS of others, and this process hosts a hub, which wants a Token")
+			s.warn("Credentials have no effect: they are for external NATS servers, and this process hosts a hub, which uses a Token")
 		}
 		return
 	}

@@ -46,7 +46,7 @@ func (a *app) auditCmd() *cobra.Command {
 
 	c.Flags().Int64Var(&limit, "limit", 100, "list at most `n` records")
 	c.Flags().Int64Var(&before, "before", 0, "list the records before this `number`")
-	c.Flags().BoolVar(&reads, "reads", false, "list who has read values, in place of the changes")
+	c.Flags().BoolVar(&reads, "reads", false, "list who has read values, instead of who has changed them")
 	return c
 }
 

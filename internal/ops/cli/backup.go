@@ -83,7 +83,7 @@ func (a *app) backupCmd() *cobra.Command {
 
 	command.AddSettingFlag(c.Flags(), &s, "hub", "addresses of the hubs to back up", "nats://127.0.0.1:4222")
 	command.AddSettingFlags(c.Flags(), &s, "cluster")
-	c.Flags().BoolVar(&verify, "verify", false, "make no backup, but check that the one in DEST is whole, and apply its records")
+	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in DEST instead of making one")
 	c.Flags().BoolVar(&follow, "follow", false, "keep a continuous backup in DEST, until interrupted")
 	following.addTo(c)
 	moment.addTo(c)
@@ -124,6 +124,6 @@ func (a *app) verifyBackup(c *cobra.Command, from string, moment *momentFlags) e
 // noteUnlisted says what could not be verified.
 func (a *app) noteUnlisted(info hub.BackupInfo) {
 	if !info.Complete {
-		a.PrintNote("it has no list of its files, since an earlier release wrote it or its hub was killed: it can be read up to record %d, but later records may be missing", info.LastRecord)
+		a.PrintNote("it has no file list, because an earlier release wrote it or its hub was killed: it can be read up to record %d, but later records may be missing", info.LastRecord)
 	}
 }

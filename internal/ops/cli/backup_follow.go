@@ -52,7 +52,7 @@ func parsePositiveDuration(flag, text string) (time.Duration, error) {
 		return 0, command.Errorf(command.Usage, "--%s: %w", flag, err)
 	}
 	if d <= 0 {
-		return 0, command.Errorf(command.Usage, "--%s must be more than zero", flag)
+		return 0, command.Errorf(command.Usage, "--%s must be positive", flag)
 	}
 	return d, nil
 }
@@ -90,9 +90,9 @@ type momentFlags struct {
 }
 
 func (f *momentFlags) addTo(c *cobra.Command) {
-	c.Flags().StringVar(&f.at, "at", "", "`time` to restore from a continuous backup, such as 14:30, 20m or 2027-01-31T14:30:00Z (default: its last moment)")
+	c.Flags().StringVar(&f.at, "at", "", "`time` to restore from a continuous backup, such as 14:30, 20m or 2027-01-31T14:30:00Z (default the latest)")
 	c.Flags().Uint64Var(&f.before, "before", 0, "restore a continuous backup to just before the record with this `number`")
-	c.Flags().StringVar(&f.history, "history", "", "`ID` of the history to restore, if a continuous backup has several for that moment")
+	c.Flags().StringVar(&f.history, "history", "", "`ID` of the history to restore, if a continuous backup has several for that time")
 	c.MarkFlagsMutuallyExclusive("at", "before")
 }
 
@@ -134,7 +134,7 @@ func (a *app) noteOpenWork(info hub.BackupInfo) {
 	}
 
 	a.PrintNote("restored the cluster %s as it was at %s, up to record %d", info.Cluster, formatMoment(info.Made), info.LastRecord)
-	a.PrintNote("work is paused; whatever was done after that moment for the following may be done again:")
+	a.PrintNote("work is paused; for the following, anything that was done after that time may be repeated:")
 	for _, w := range info.Moment.Work {
 		what := fmt.Sprintf("tasks of %q", w.Executor)
 		if w.Executor == durableEvents {
@@ -145,7 +145,7 @@ func (a *app) noteOpenWork(info hub.BackupInfo) {
 		case "":
 			what += " (NOT paused: a quarantine has frozen it, and its work starts when you lift that)"
 		default:
-			what += " (paused before, and left so)"
+			what += " (already paused, and left paused)"
 		}
 		a.PrintNote("  %s: %d running, %d waiting, %d schedules", what, w.Running, w.Waiting, w.Schedules)
 	}

@@ -19,7 +19,7 @@ import (
 func TestNoteOpenWork_SaysWhatIsNotPaused(t *testing.T) {
 	for paused, want := range map[string]string{
 		hub.RestoredReason: `"mail": 0 running`,
-		"by anna":          "paused before, and left so",
+		"by anna":          "already paused, and left paused",
 		"":                 "NOT paused",
 	} {
 		var a app

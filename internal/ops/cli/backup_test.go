@@ -65,7 +65,7 @@ func TestConfigFile_TokenAndBackup(t *testing.T) {
 		{"backup copy --follow --hub " + urls.Hub, command.NeverRan, "name an empty destination"},
 		{"backup new --follow --retain 7 --hub " + urls.Hub, command.Usage, "a number with a unit"},
 		{"backup new --follow --retain 1M --hub " + urls.Hub, command.Usage, "a number with a unit"},
-		{"backup new --follow --retain 0s --hub " + urls.Hub, command.Usage, "more than zero"},
+		{"backup new --follow --retain 0s --hub " + urls.Hub, command.Usage, "must be positive"},
 		{"backup new --follow --interval 5m --hub " + urls.Hub, command.NeverRan, "30s"},
 		{"backup new --retain 7d --hub " + urls.Hub, command.Usage, "--retain needs --follow"},
 		{"backup new --at 5m --hub " + urls.Hub, command.Usage, "--at needs --verify"},

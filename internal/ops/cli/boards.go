@@ -43,10 +43,10 @@ func (a *app) boardsCmd() *cobra.Command {
 
 	c.AddCommand(
 		a.boardsShowCmd(), a.boardsTraceCmd(), a.boardsWhyCmd(),
-		a.boardOrderCmd("pause", "paused: `distgear boards resume %s` ends it"),
+		a.boardOrderCmd("pause", "paused: resume it with `distgear boards resume %s`"),
 		a.boardOrderCmd("step", "the best offer may run: `distgear boards show %s` shows what it does"),
-		a.boardOrderCmd("resume", "%s goes on"),
-		a.boardOrderCmd("stop", "stopped: `distgear boards resume %s` lets it go on"),
+		a.boardOrderCmd("resume", "resumed %s"),
+		a.boardOrderCmd("stop", "stopped: resume it with `distgear boards resume %s`"),
 	)
 	return c
 }
@@ -72,7 +72,7 @@ func (a *app) boardOrderCmd(verb, note string) *cobra.Command {
 	}
 
 	if verb == "stop" {
-		c.Flags().StringVar(&body.Reason, "reason", "", "reason, which the board's status and trace keep")
+		c.Flags().StringVar(&body.Reason, "reason", "", "`reason` to record in the board's status and trace")
 	}
 	return c
 }
@@ -96,7 +96,7 @@ func (a *app) printBoardOrder(raw json.RawMessage, name, verb, note string) erro
 	case s.Controller == "":
 		note = "stored, but no node runs %s: the order waits until a program calls Run or Serve"
 	case verb == "step" && s.State == blackboard.StateStopped && s.Pending == 0:
-		note = "stored, but no offer runs while the board is stopped: `distgear boards resume %s` ends that"
+		note = "stored, but no offer runs while the board is stopped: resume it with `distgear boards resume %s`"
 	}
 	a.PrintNote(note, show.ShellQuote(name)) // users paste the note's commands into a shell
 	return nil
@@ -294,7 +294,7 @@ func (p *tracePrinter) printStream(ctx context.Context, cl *client, path string,
 			return err
 		}
 	}
-	return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
+	return command.Errorf(command.Unreachable, "the gateway at %s closed the stream", cl.base)
 }
 
 func (p *tracePrinter) printRecord(raw json.RawMessage) error {

@@ -73,7 +73,7 @@ func TestBoards_Commands(t *testing.T) {
 		{"show riddle", 0, `(?s)in +2\.1 +0\.5 +\\u001b.* 1\.\.2 .*3 +echo +in 2\.1 .* ready.*offered`},
 		{"step riddle", 0, `the best offer may run`},
 		{"why riddle 3.1", 0, `(?s)posted +in 2\.1.*echo +done +for in 2\.1.*rated 1.*posted +out 3\.1, belief 0, "answer"\n$`},
-		{"resume riddle", 0, `goes on`},
+		{"resume riddle", 0, `resumed riddle`},
 		{"show riddle --watch", 0, `(?s)failure +source "broken", step 4: no\\u001b.*RECORD`},
 		{"trace riddle --after 3", 0, `^RECORD.*\n4 .* echo +offered`},
 		{"trace riddle --watch", 0, `broken +failed`},

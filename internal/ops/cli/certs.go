@@ -27,7 +27,7 @@ func (a *app) certsCmd() *cobra.Command {
 		Use: "certs DIR", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("valid") && flags.validity <= 0 {
-				return command.Errorf(command.Usage, "--valid must be more than zero")
+				return command.Errorf(command.Usage, "--valid must be positive")
 			}
 			requests, err := flags.requests(certs.Issued(args[0]))
 			if err != nil {
@@ -47,14 +47,14 @@ func (a *app) certsCmd() *cobra.Command {
 					return err
 				}
 			}
-			a.PrintNote("copy each folder to its machines and name it in DISTGEAR_TLS; the folder %s stays here, and is secret", certs.AuthorityFolder)
+			a.PrintNote("copy each directory to its machines and name it in DISTGEAR_TLS; keep the directory %s here, and keep it secret", certs.AuthorityFolder)
 			return nil
 		},
 	}
 
 	f := c.Flags()
-	f.StringSliceVar(&flags.hosts, "hub", nil, "`hosts` by which hubs and gateways are reached: names or IP addresses, comma separated")
-	f.StringSliceVar(&flags.clients, "node", nil, "`names` of nodes or people, comma separated; each gets a folder (default \"node\" in a new directory)")
+	f.StringSliceVar(&flags.hosts, "hub", nil, "comma-separated names or IP addresses of the `hosts` of hubs and gateways")
+	f.StringSliceVar(&flags.clients, "node", nil, "comma-separated `names` of nodes or people; each gets a directory (default \"node\" in a new directory)")
 	f.BoolVar(&flags.renew, "renew", false, "renew all certificates in the directory")
 	f.Var((*durationFlag)(&flags.validity), "valid", "`time` for which the certificates are valid (default 365 days)")
 	return c
@@ -74,7 +74,7 @@ func (f *certsFlags) requests(issued []string) ([]certs.Request, error) {
 	case len(issued) == 0 && len(names) == 0:
 		names = []string{"node"}
 	case len(hosts)+len(names) == 0:
-		return nil, errors.New("the directory has certificates already: add some with --node or --hub, or give --renew")
+		return nil, errors.New("the directory already has certificates: add some with --node or --hub, or give --renew")
 	}
 	if len(hosts) > 0 || len(issued) == 0 {
 		names = append(names, hubName)

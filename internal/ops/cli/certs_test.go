@@ -27,7 +27,7 @@ func TestCerts_MakeAWorkingSet(t *testing.T) {
 	expect("certs c --hub h1:4222", command.Usage, "without scheme and port")
 	expect("certs c --node Hub", command.Usage, "choose another")
 	expect("certs c", command.OK, "c/hub\nc/node\n")
-	expect("certs c", command.Usage, "has certificates already")
+	expect("certs c", command.Usage, "already has certificates")
 	expect("certs c --node ann --json", command.OK, `"name":"ann"`)
 	expect("certs c --renew --valid 48h", command.OK, "c/ann\nc/hub\nc/node\n")
 	expect("hub --listen 127.0.0.1:0 --http 127.0.0.1:0 --tls c/node", command.NeverRan, "a client's certificate")

@@ -119,10 +119,10 @@ func newRoot(a *app) *cobra.Command {
 
 	f := root.PersistentFlags()
 	f.BoolVar(&a.JSON, "json", false, "write JSON, one value per line")
-	f.StringVar(&a.gateway, "gateway", "", settings.Named("gateway").Usage())
+	f.StringVar(&a.gateway, "gateway", "", usageOfSetting("gateway", "URLs"))
 	f.StringVar(&a.dir, "dir", "", settings.Named("dir").UsageWith("`directory` of a running program that has Config.Dir and no hub; replaces --gateway", ""))
 	f.StringVar(&a.Token, "token", "", settings.Named("token").Usage())
-	f.StringVar(&a.TLS, "tls", "", settings.Named("tls").Usage())
+	f.StringVar(&a.TLS, "tls", "", usageOfSetting("tls", "directory"))
 
 	root.AddCommand(programs.Commands(&a.Env)...)
 	root.AddCommand(

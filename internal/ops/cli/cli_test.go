@@ -242,7 +242,7 @@ func TestDemoPlain(t *testing.T) {
 	}
 	for _, want := range []string{
 		"1. A deploy over three nodes", "2. The last step fails", "3. kill -9", "4. The node is back",
-		"✓ undone in reverse order", "attempt 2 is ok", "came back as a new incarnation", "✓ all 18 checks held",
+		"✓ undone in reverse order", "attempt 2 is ok", "came back as a new incarnation", "✓ all 18 checks passed",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, &out)
@@ -282,8 +282,8 @@ func TestDemoDurable(t *testing.T) {
 		t.Fatalf("exit code %d\n%s%s", code, &out, &errs)
 	}
 	for _, want := range []string{
-		"kill -9 m", "goes on: 3 steps kept, 3 run", "goes on: 2 undos kept, 4 run, in this order: notify, ship, label, pack, pay, reserve",
-		"✓ by the workers' journal each step was done once and undone once", "✓ all 10 checks held",
+		"kill -9 m", "resumed the run: 3 steps kept, 3 run", "resumed the run: 2 undos kept, 4 run, in this order: notify, ship, label, pack, pay, reserve",
+		"✓ by the workers' journal each step was done once and undone once", "✓ all 10 checks passed",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, &out)

@@ -62,7 +62,7 @@ func (a *app) gatewayURLs() (urls []string, err error) {
 		}
 	}
 	if len(urls) == 0 {
-		return nil, command.Errorf(command.Usage, "%q is no URL of a gateway, such as %s", named, defaultGateway)
+		return nil, command.Errorf(command.Usage, "%q is not a gateway URL, such as %s", named, defaultGateway)
 	}
 	return urls, nil
 }
@@ -82,7 +82,7 @@ func (a *app) gatewayURL(base string) (string, error) {
 		return "", command.Errorf(command.Usage, "%s is where nodes join, not a gateway: give the URL that the hub printed as its gateway, such as %s", base, defaultGateway)
 	}
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return "", command.Errorf(command.Usage, "%s is no URL of a gateway, such as %s", base, defaultGateway)
+		return "", command.Errorf(command.Usage, "%s is not a gateway URL, such as %s", base, defaultGateway)
 	}
 	if u.Scheme == "http" && a.wantsTLS() && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
 		return "", command.Errorf(command.Usage, "TLS is set, but %s would get the token in the clear: give --gateway with https://", base)
@@ -157,7 +157,7 @@ func (a *app) newPlainClient(base string, set *certs.Set) *client {
 	c := &client{base: base, getTimeout: defaultGetTimeout, verbatim: a.JSON, certs: set, sawNATS: new(atomic.Bool)}
 	c.onWithheld = func() {
 		if !a.lacksValues.Swap(true) {
-			a.PrintNote("values are left out: you may observe, but not look")
+			a.PrintNote("values are omitted: you have the observe right, but not the look right")
 		}
 	}
 
@@ -194,7 +194,7 @@ func (c *natsDetectingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if !c.readOnce && bytes.HasPrefix(b[:n], []byte("INFO {")) {
 		c.sawNATS.Store(true)
-		return 0, errors.New("a NATS server answers")
+		return 0, errors.New("a NATS server responded")
 	}
 	c.readOnce = true
 	return n, err
@@ -216,7 +216,7 @@ func (p *problem) err() error {
 	slug := p.Type[strings.LastIndex(p.Type, "#")+1:]
 	switch slug {
 	case "unauthorized":
-		text = "the gateway wants a token: give --token or DISTGEAR_TOKEN, or use `distgear login`"
+		text = "the gateway requires a token: give --token or DISTGEAR_TOKEN, or use `distgear login`"
 		if _, ofCertificate, ok := strings.Cut(p.Detail, "; "); ok {
 			text += "\n" + ofCertificate
 		}
@@ -229,11 +229,11 @@ func (p *problem) err() error {
 	case "unknown-run":
 		text += "\n`distgear runs list` shows what the nodes remember"
 	case "unknown-executor":
-		text += "\n`distgear executors` lists those there are"
+		text += "\n`distgear executors` lists the existing ones"
 	case "unknown-task":
 		text += "\n`distgear tasks EXECUTOR` lists those that are known"
 	case "unknown-schedule":
-		text += "\n`distgear schedules` lists those there are"
+		text += "\n`distgear schedules` lists the existing ones"
 	case "not-ready":
 		return command.Errorf(command.Failed, "%w: %s", errNotReady, text)
 	case "over-limit", "overloaded", "unavailable", "stopping":
@@ -243,7 +243,7 @@ func (p *problem) err() error {
 	// The command sends only what the gateway of its own release knows.
 	for _, unknown := range []string{"unknown query parameter ", "unknown member ", "no such path;"} {
 		if strings.HasPrefix(p.Detail, unknown) {
-			text += "\nthe gateway may be of an earlier release than this command: if so, upgrade it"
+			text += "\nthe gateway may be from an earlier release than this command: if so, upgrade it"
 		}
 	}
 
@@ -257,7 +257,7 @@ func (p *problem) err() error {
 	case "unknown":
 		code = command.Unknown
 		if p.Run != "" {
-			text += "\n`distgear runs show " + show.ShellQuote(p.Run) + "` tells more"
+			text += "\n`distgear runs show " + show.ShellQuote(p.Run) + "` shows the details"
 		}
 	}
 	if slug == "wrong-input" {
@@ -332,22 +332,22 @@ func (c *client) send(ctx context.Context, method, path string, body []byte, fil
 		}
 		// Unless dialling failed, a request that changes state may have taken effect.
 		if op, ok := errors.AsType[*net.OpError](err); method != http.MethodGet && (!ok || op.Op != "dial") {
-			return nil, command.Errorf(command.Unknown, "%s did not answer: %w", c.base, err)
+			return nil, command.Errorf(command.Unknown, "%s did not respond: %w", c.base, err)
 		}
-		return nil, command.Errorf(command.Unreachable, "no hub answers at %s: start one with `distgear hub`, or say where it is with --gateway (%w)", c.base, err)
+		return nil, command.Errorf(command.Unreachable, "no hub responds at %s: start one with `distgear hub`, or say where it is with --gateway (%w)", c.base, err)
 
 	case res.StatusCode >= 400:
 		defer res.Body.Close()
 		p := problem{Status: res.StatusCode}
 		b, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // use whatever part arrived
 		if strings.Contains(string(b), "HTTP request to an HTTPS server") {
-			return nil, command.Errorf(command.Unreachable, "%s wants TLS: give --gateway with https://", c.base)
+			return nil, command.Errorf(command.Unreachable, "%s requires TLS: give --gateway with https://", c.base)
 		}
 		if json.Unmarshal(b, &p) != nil || p.Type == "" {
-			return nil, command.Errorf(command.Unreachable, "%s answers %s, but is no gateway of DistGear", c.base, res.Status)
+			return nil, command.Errorf(command.Unreachable, "%s responds with %s, but is not a DistGear gateway", c.base, res.Status)
 		}
 		if res.StatusCode == http.StatusUnauthorized && c.token != "" {
-			return nil, command.Errorf(command.NeverRan, "the gateway does not take this token: give another with --token or DISTGEAR_TOKEN")
+			return nil, command.Errorf(command.NeverRan, "the gateway rejected this token: give another with --token or DISTGEAR_TOKEN")
 		}
 		if why := c.certs.ExplainAnonymous(); res.StatusCode == http.StatusUnauthorized && why != "" {
 			return nil, command.Errorf(command.NeverRan, "%w\n%s", p.err(), why)
@@ -392,11 +392,11 @@ func (c *client) wrongProtocolError(err error) error {
 		return command.Errorf(command.Unreachable, "%s speaks HTTP without TLS: give --gateway with http://", c.base)
 	case strings.Contains(text, "tls: ") && strings.Contains(text, "certificate"):
 		if c.certs == nil {
-			return command.Errorf(command.Unreachable, "%s: %w\ngive --tls or DISTGEAR_TLS a folder with the cluster's ca.crt", c.base, err)
+			return command.Errorf(command.Unreachable, "%s: %w\ngive --tls or DISTGEAR_TLS a directory with the cluster's ca.crt", c.base, err)
 		}
 		return command.Errorf(command.Unreachable, "%s: %w", c.base, c.certs.Explain(err))
 	case strings.Contains(text, "malformed HTTP"):
-		return command.Errorf(command.Unreachable, "%s speaks something else than HTTP: it is no gateway of DistGear", c.base)
+		return command.Errorf(command.Unreachable, "%s does not speak HTTP: it is not a DistGear gateway", c.base)
 	}
 	return nil
 }
@@ -408,7 +408,7 @@ const defaultGetTimeout = 15 * time.Second
 func (c *client) call(ctx context.Context, method, path string, in, out any) error {
 	if method == http.MethodGet {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, c.getTimeout, command.Errorf(command.Unreachable, "%s does not answer: is it frozen? Ask another hub, with --gateway", c.base))
+		ctx, cancel = context.WithTimeoutCause(ctx, c.getTimeout, command.Errorf(command.Unreachable, "%s does not respond: is it frozen? Ask another hub, with --gateway", c.base))
 		defer cancel()
 	}
 
@@ -450,7 +450,7 @@ func (c *client) raise(ctx context.Context, path string, input []byte) (out []by
 		if ctx.Err() != nil {
 			return nil, 0, context.Cause(ctx)
 		}
-		return nil, 0, command.Errorf(command.Unknown, "the answer of %s broke off: %w", c.base, err)
+		return nil, 0, command.Errorf(command.Unknown, "the response from %s was cut short: %w", c.base, err)
 	}
 	return bytes.TrimSpace(out), res.StatusCode, nil
 }
@@ -460,7 +460,7 @@ func (c *client) truncatedError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return command.Errorf(command.Unreachable, "the answer of %s broke off: %w", c.base, err)
+	return command.Errorf(command.Unreachable, "the response from %s was cut short: %w", c.base, err)
 }
 
 // streamEvent is a server-sent event.
@@ -535,7 +535,7 @@ func decodeEvents[T any](c *client, events iter.Seq2[streamEvent, error], names 
 				continue
 			default:
 				if err = json.Unmarshal([]byte(e.data), &v); err != nil {
-					err = fmt.Errorf("the gateway sent what this version does not know: %w", err)
+					err = fmt.Errorf("the gateway sent a response that this version does not understand: %w", err)
 				}
 			}
 			if err != nil {

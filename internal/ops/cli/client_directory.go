@@ -48,7 +48,7 @@ func (a *app) newProgramClient(network *dirsocket.Network) (*client, error) {
 		Name: cluster.NodeName("distgear-command-" + strings.ToLower(rand.Text()[:6])),
 	})
 	if err != nil {
-		return nil, command.Errorf(command.Unreachable, "the program does not answer: %w", err)
+		return nil, command.Errorf(command.Unreachable, "the program does not respond: %w", err)
 	}
 	n.Room().ShortLived = true
 	a.cleanups = append(a.cleanups, func() {

@@ -75,12 +75,12 @@ func (c *client) choose(ctx context.Context) (*client, error) {
 			return c.alternatives[i], nil
 		}
 	}
-	return nil, command.Errorf(command.Unreachable, "none of the %d gateways answers:\n%w", len(errs), errors.Join(errs...))
+	return nil, command.Errorf(command.Unreachable, "none of the %d gateways responds:\n%w", len(errs), errors.Join(errs...))
 }
 
 // probe returns nil if the gateway's hub is ready.
 func (c *client) probe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, command.Errorf(command.Unreachable, "%s does not answer", c.base))
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, command.Errorf(command.Unreachable, "%s does not respond", c.base))
 	defer cancel()
 	return c.call(ctx, http.MethodGet, "/readyz", nil, new(json.RawMessage))
 }

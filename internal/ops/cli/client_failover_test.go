@@ -52,11 +52,11 @@ func TestGateways_TheFirstReadyOneIsUsed(t *testing.T) {
 	expectOutput(t, "nodes", command.OK, "second")
 
 	expectOutput(t, "logout", command.OK, "")
-	expectOutput(t, "nodes", command.NeverRan, "wants a token")
+	expectOutput(t, "nodes", command.NeverRan, "requires a token")
 
 	stopSecond()
 	expectOutput(t, "nodes"+gateways(first, cutOff.URL), command.Failed, "no writer")
-	expectOutput(t, "nodes", command.Unreachable, "none of the 2 gateways answers")
+	expectOutput(t, "nodes", command.Unreachable, "none of the 2 gateways responds")
 	expectOutput(t, "nodes"+gateways(first, "nats://"+down), command.Usage, "where nodes join")
-	expectOutput(t, "nodes --gateway ,", command.Usage, "no URL")
+	expectOutput(t, "nodes --gateway ,", command.Usage, "not a gateway URL")
 }

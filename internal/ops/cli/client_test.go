@@ -122,7 +122,7 @@ func TestToken_Wrong(t *testing.T) {
 	t.Setenv("DISTGEAR_TOKEN", "")
 	addr, stop := hubAt(t, "127.0.0.1:0", "sesame")
 	defer stop()
-	for token, want := range map[string]string{"": "wants a token", "guess": "does not take this token"} {
+	for token, want := range map[string]string{"": "requires a token", "guess": "rejected this token"} {
 		var out, errs screen
 		args := []string{"nodes", "--gateway", "http://" + addr, "--token", token}
 		if c := Run(t.Context(), args, strings.NewReader(""), &out, &errs); c != command.NeverRan || !strings.Contains(errs.String(), want) {

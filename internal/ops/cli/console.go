@@ -42,7 +42,7 @@ func (a *app) consoleCmd() *cobra.Command {
 
 			if !noOpen {
 				if err := openBrowser(address); err != nil {
-					c.PrintErrf("no browser starts (%v): open the address yourself\n", err)
+					c.PrintErrf("cannot start a browser (%v): open the address yourself\n", err)
 				}
 			}
 			if cl.ownGateway {
@@ -67,12 +67,12 @@ func (c *client) findConsole(ctx context.Context) error {
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return command.Errorf(command.NeverRan, "no gateway answers: %w; start one with `distgear hub`, or name it with --gateway", err)
+		return command.Errorf(command.NeverRan, "no gateway responds: %w; start one with `distgear hub`, or name it with --gateway", err)
 	}
 	defer resp.Body.Close()
 
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
-		return command.Errorf(command.NeverRan, "%s has no console (%s): it may be of an earlier release", c.base, resp.Status)
+		return command.Errorf(command.NeverRan, "%s has no console (%s): it may be from an earlier release", c.base, resp.Status)
 	}
 	return nil
 }

@@ -63,6 +63,6 @@ func (a *app) demoWorkerCmd() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&name, "name", "", "the node's name")
 	f.StringVar(&hub, "hub", "", "the hub's URL")
-	f.StringVar(&root, "root", "", "the demo's folder")
+	f.StringVar(&root, "root", "", "the demo's directory")
 	return c
 }

@@ -96,7 +96,7 @@ func (a *app) runsAdoptCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			err := a.sendRunOperation(c.Context(), runPath(args[0])+"/adopt", nil, args[0])
 			if e, ok := errors.AsType[*command.Error](err); ok && strings.Contains(err.Error(), "parked again") {
-				return command.Errorf(e.Code, "%w\nstart a program that can go on with it, such as the version that began it: then it goes on by itself; or `distgear runs cancel %s` ends it", err, show.ShellQuote(args[0]))
+				return command.Errorf(e.Code, "%w\nstart a program that can continue it, such as the version that began it, and it resumes automatically; or end it with `distgear runs cancel %s`", err, show.ShellQuote(args[0]))
 			}
 			return err
 		},

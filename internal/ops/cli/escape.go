@@ -12,7 +12,7 @@ import (
 // strings in v for a terminal.
 func (a *app) decode(raw json.RawMessage, v any) error {
 	if err := json.Unmarshal(raw, v); err != nil {
-		return command.Errorf(command.Unknown, "the gateway sent what this version does not know: %w", err)
+		return command.Errorf(command.Unknown, "the gateway sent a response that this version does not understand: %w", err)
 	}
 	if !a.JSON {
 		escapeStrings(reflect.ValueOf(v))

@@ -82,7 +82,7 @@ func (a *app) executorsPauseCmd() *cobra.Command {
 		Use: "pause NAME", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			body := map[string]string{"reason": reason}
-			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/pause", body, "paused: `distgear executors resume %s` ends it", args[0])
+			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/pause", body, "paused: resume it with `distgear executors resume %s`", args[0])
 		},
 	}
 
@@ -104,7 +104,7 @@ func (a *app) executorsResumeCmd() *cobra.Command {
 			if restored {
 				return a.resumeRestored(c.Context())
 			}
-			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/resume", nil, "%s goes on", args[0])
+			return a.sendOperation(c.Context(), "POST", executorPath(args[0])+"/resume", nil, "resumed %s", args[0])
 		},
 	}
 

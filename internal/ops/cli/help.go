@@ -9,7 +9,7 @@ import (
 // A helpText is the help of one command. The pages in docs/reference/commands are generated from these texts.
 type helpText struct {
 	short   string // a verb and its object
-	long    string // optional: the full description
+	long    string // optional: replaces short in the command's own help and in the reference
 	example string
 
 	variables  []variableGroup // optional: follows long in the help; the pages link to the settings instead
@@ -92,8 +92,8 @@ If distgear.yaml lists roots, the executable is one copy of a server instead. Ea
 All processes of a program run need the same build. Do not strip or compress the executable. It is built for Linux, even on macOS, and GOARCH selects amd64 or arm64. The first build for another platform also compiles distgear for it, which takes minutes.`,
 		variables: []variableGroup{
 			{"The executable finds its hub with", "hub cluster token tls credentials name"},
-			{"A program run also reads these variables, which override the build", "run role members workers durable patience direct forward announce modes survive repeat grace losses local common commands c_anywhere paged memory"},
-			{"A copy reads those that mention copies, DISTGEAR_MODES, DISTGEAR_GRACE, DISTGEAR_MEMORY, and", "state lease probe watchdog"},
+			{"A program run also reads these variables, which override the values of the build", "run role members workers durable patience direct forward announce modes survive repeat grace losses local common commands c_anywhere paged memory"},
+			{"A copy reads DISTGEAR_DURABLE, DISTGEAR_PATIENCE, DISTGEAR_FORWARD, DISTGEAR_ANNOUNCE, DISTGEAR_MODES, DISTGEAR_GRACE and DISTGEAR_MEMORY, and also", "state lease probe watchdog"},
 		},
 		example: `  distgear build -o render ./cmd/render
   DISTGEAR_HUB=nats://h1.example:4222 DISTGEAR_ROLE=member ./render
@@ -133,7 +133,7 @@ The exit code is the program's, even long after it has ended. It is 4 if the job
 	},
 	"jobs remove": {
 		short: "Delete a job that has ended, with its output and files",
-		long:  `Deletes the job's directory on its host, which frees its name. A working directory that was given with -dir is kept.`,
+		long:  `Deletes an ended job's output and files on its host, which frees its name. A working directory that was given with -dir is kept.`,
 	},
 	"worker": {
 		short: "Run programs that are sent to this machine through a hub",
@@ -155,7 +155,7 @@ Short goroutines usually stay at home, but -spread all sends them to other proce
 	},
 	"init": {
 		short: "Generate the settings for running a server as copies",
-		long: `Writes distgear.yaml in the working directory, with a reason beside each line. It takes Go's build flags.
+		long: `Writes the settings for running a server as copies to distgear.yaml in the working directory, with a reason beside each line. It takes Go's build flags.
 
 With -test, it builds the server and runs two copies with the given arguments. It runs the test command against them, observes which memory the requests change, and refines the settings until nothing changes outside the roots. Then it kills and stops the copies to verify failover. The test command runs several times. No hub is used.
 
@@ -260,7 +260,7 @@ To use an existing NATS cluster, pass its nats:// URLs to --listen, and omit --r
 	},
 	"programs show": {
 		short: "Show a program run: its progress, processes, go statements, locks and timeline",
-		long:  `Shows the current program run with this name, or else the last one. --json adds the load of the last few minutes, and the goroutines of each go statement by process.`,
+		long:  `Shows the current program run with this name, or else the last one: its progress, processes, go statements, locks and timeline. --json adds the load of the last few minutes, and the goroutines of each go statement by process.`,
 	},
 	"programs stop": {
 		short: "Stop a program run",
@@ -268,12 +268,12 @@ To use an existing NATS cluster, pass its nats:// URLs to --listen, and omit --r
 	},
 	"state": {
 		short: "List, show, edit, export and delete the state that copies share",
-		long:  `A state is everything that is reachable from the roots of a server. It stays at the hub after all copies have exited. Without a subcommand, this command lists the states.`,
+		long:  `Lists the states at the hub. A state is everything that is reachable from the roots of a server. It stays at the hub after all copies have exited.`,
 	},
 	"state list": {short: "List states"},
 	"state show": {
 		short: "Show a state as JSON",
-		long: `Shows a consistent snapshot of the state, or of the part at PATH. PATH is a root, followed by fields, indexes and keys as in Go. The PATH distgear.inherit lists the work that copies inherit from each other.
+		long: `Shows a consistent snapshot of the state, or of the part at PATH, as JSON. PATH is a root, followed by fields, indexes and keys as in Go. The PATH distgear.inherit lists the work that copies inherit from each other.
 
 A response is limited to about 256 KiB. "$omitted" marks what is left out, and standard error lists the commands that show the rest. With --json, the result is an object with the fields "value" and "omitted".
 
@@ -323,19 +323,19 @@ A queue may advance while you type. With --if, the command deletes only the elem
 	},
 	"state locks": {
 		short: "List long-held locks, and those that move most between copies",
-		long: `The first table appears if a goroutine has held a shared lock, or waited for one, for over a second. It lists the holders, with the line of their Lock call and what they are doing, and the waiters in all copies. With --json, this table requires --held.
+		long: `Lists the locks of a state. The first table appears if a goroutine has held a shared lock, or waited for one, for over a second. It lists the holders, with the line of their Lock call and what they are doing, and the waiters in all copies. With --json, this table requires --held.
 
 The second table counts how often a copy had to request a lock, an atomic value or a channel from the hub, since the hub loaded the state. The same field in all values of a type is one item.`,
 	},
 	"state handover": {
 		short: "Make a standby the active copy",
-		long: `Applies to copies that were built with "active: one". The active copy finishes its requests, closes its connections, and restarts as a standby. The most recently started standby takes over. New connections wait in the meantime.
+		long: `Makes a standby the active copy of a server that was built with "active: one". The active copy finishes its requests, closes its connections, and restarts as a standby. The most recently started standby takes over. New connections wait in the meantime.
 
 The command fails unless a standby is ready, and returns when that copy is serving.`,
 	},
 	"state export": {
 		short: "Export a state as JSON Lines",
-		long: `Writes a consistent snapshot of a state to standard output, while its copies keep serving. The file contains every value, including hidden ones, so protect it like a backup. The command needs the "operate" right, and is audited.
+		long: `Writes a consistent snapshot of a state to standard output as JSON Lines, while its copies keep serving. The file contains every value, including hidden ones, so protect it like a backup. The command needs the "operate" right, and is audited.
 
 The file is complete only if the exit code is 0. Progress is written to standard error.`,
 		example: `  distgear state export shop > shop.jsonl
@@ -408,7 +408,7 @@ With --dir, the command serves the console itself until you interrupt it, and pr
 	},
 	"doctor": {
 		short: "Check the hub, its ledger, the nodes and their work",
-		long: `Reports durability, replicas, standbys, versions and clocks, and how to fix each problem (✗). A note (·) describes something that may be intended, such as a single hub.
+		long: `Checks the cluster. It reports durability, replicas, standbys, versions and clocks, and how to fix each problem (✗). A note (·) describes something that may be intended, such as a single hub.
 
 It also reports stuck or parked runs, work without a handler or worker, a backlog that has not advanced for 30 s, hanging tasks, durable tasks that failed permanently in the last hour, and a hub without space for ended runs. A step that has waited less than 30 s for a worker is only a note.
 
@@ -428,7 +428,7 @@ Later commands use the login for this gateway only, unless flags or the environm
 	"whoami": {short: "Show your name and rights at a gateway"},
 	"quarantine": {
 		short: "List what has made the hub's ledger panic",
-		long:  `A panic in the ledger is a bug in DistGear. The hub survives it, and quarantines the cause after a second panic: it refuses the operation, parks the task or run, or freezes the object. A quarantine lasts until you lift it.`,
+		long:  `Lists what has made the ledger panic. Such a panic is a bug in DistGear. The hub survives it, and quarantines the cause after a second panic: it refuses the operation, parks the task or run, or freezes the object. A quarantine lasts until you lift it.`,
 	},
 	"quarantine show": {short: "Show a quarantine with the stack trace of its panic"},
 	"quarantine lift": {
@@ -441,7 +441,7 @@ Later commands use the login for this gateway only, unless flags or the environm
 	},
 	"keys new": {
 		short:   "Generate a key for encrypting values",
-		long:    `Writes a random key to standard output. Give it, or the path of its file, to the nodes in DISTGEAR_ENCRYPTION_KEYS. The hub does not need it.`,
+		long:    `Writes a random key for encrypting values to standard output. Give it, or the path of its file, to the nodes in DISTGEAR_ENCRYPTION_KEYS. The hub does not need it.`,
 		example: `  distgear keys new > keys`,
 	},
 	"keys reseal": {
@@ -450,12 +450,12 @@ Later commands use the login for this gateway only, unless flags or the environm
 	},
 	"token": {
 		short:   "Create an access token and its entry for the rights file",
-		long:    `Writes the entry, which contains only a hash, to standard output, and the token to standard error.`,
+		long:    `Creates an access token. It writes the entry for the rights file, which contains only a hash, to standard output, and the token to standard error.`,
 		example: `  distgear token anna --may operate >> rights.yaml`,
 	},
 	"audit": {
 		short: "List operator actions, newest first",
-		long:  `With --reads, it lists who has read the values of which state, object, run or task. A gateway records a client's reads of each of these once in ten minutes, and never records a key or a value.`,
+		long:  `Lists operator actions, newest first. With --reads, it lists who has read the values of which state, object, run or task. A gateway records a client's reads of each of these once in ten minutes, and never records a key or a value.`,
 	},
 
 	"raise": {
@@ -469,11 +469,11 @@ Input with a field that the event does not have is rejected, as is missing input
 	},
 	"runs": {
 		short: "List, show and manage workflow runs",
-		long:  `Without a subcommand, this command lists the newest runs.`,
+		long:  `Lists the newest workflow runs. The subcommands search, show and manage runs.`,
 	},
 	"runs list": {
 		short: "List runs, newest first",
-		long: `Lists durable runs, and other runs that nodes still remember. Durable runs that ended before the latest 10 000 come last, ordered by their end times.
+		long: `Lists durable runs, and other runs that nodes still remember, newest first. Durable runs that ended before the latest 10 000 come last, ordered by their end times.
 
 With --watch, the newest comes last, followed by a line whenever a run begins, changes state or ends. The command polls the newest --limit runs once a second.`,
 		example: `  distgear runs list --label customer=ann --state failed --since 3d`,
@@ -481,11 +481,11 @@ With --watch, the newest comes last, followed by a line whenever a run begins, c
 	"runs show": {short: "Show a run: plans, input, result and journal"},
 	"runs watch": {
 		short: "Follow a run until it ends",
-		long:  `Prints a line for each change. The command fails unless the run ends OK.`,
+		long:  `Follows a run until it ends, and prints a line for each change. The command fails unless the run ends OK.`,
 	},
 	"runs cancel": {
 		short: "Cancel runs and undo their plans with rollback",
-		long:  `Cancels the runs with the given IDs, or all that match the filters, as for "runs retry". Finished plans are undone only if the event has Rollback.`,
+		long:  `Cancels the runs with the given IDs, or all that match the filters, as for "runs retry", and undoes their plans with rollback. Finished plans are undone only if the event has Rollback.`,
 	},
 	"runs retry": {
 		short: "Resume parked, stuck and failed runs",
@@ -510,7 +510,7 @@ The exit code is 3 if nothing matches or one of the IDs was skipped. It is 1 if 
 	},
 	"runs undo": {
 		short: "Resolve a step whose undo keeps failing",
-		long: `Until you decide, a stuck undo is retried with a backoff from 5 s to 10 min, unless its failure is permanent. The decisions are:
+		long: `Resolves a step whose undo keeps failing. Until you decide, the undo is retried with a backoff from 5 s to 10 min, unless its failure is permanent. The decisions are:
 
   retry  retry the undo now
   skip   leave the step as it is
@@ -518,7 +518,7 @@ The exit code is 3 if nothing matches or one of the IDs was skipped. It is 1 if 
 	},
 	"runs signal": {
 		short: "Send a signal to a durable run",
-		long: `Sends a signal with the given JSON, or with standard input for "-". The run keeps the signal until its handler receives it.
+		long: `Sends a signal to a durable run, with the given JSON, or with standard input for "-". The run keeps the signal until its handler receives it.
 
 If a handler has waited for this signal before, JSON with a field that it does not read is rejected, unless you pass --lenient.`,
 		example: `  distgear runs signal order-17 paid '{"amount": 12.50}' --id payment-9
@@ -537,7 +537,7 @@ The new run has the input of the earlier one, unless JSON is given.`,
 	},
 	"runs terminate": {
 		short: "End durable runs immediately, without undoing anything",
-		long:  `Terminates the runs with the given IDs, or all that match the filters, as for "runs retry".`,
+		long:  `Ends durable runs immediately, without undoing anything. It selects runs as "runs retry" does.`,
 	},
 
 	"pause": {
@@ -569,7 +569,7 @@ Schedules of durable events are named NAME, and those of executors EXECUTOR/NAME
 	"schedules remove": {short: "Delete a schedule; its runs and tasks are kept"},
 	"schedules run": {
 		short: "Start a run or task of a schedule now",
-		long:  `Starts a run or task, even if the schedule is paused, and prints its ID. The schedule's times do not change. The command fails while a schedule that allows no overlap is blocked.`,
+		long:  `Starts a run or task of a schedule now, even if the schedule is paused, and prints its ID. The schedule's times do not change. The command fails while a schedule that allows no overlap is blocked.`,
 	},
 
 	"boards": {
@@ -602,16 +602,16 @@ A second table lists the events and actions that have limits: the limits in forc
 	"executors resume": {short: "Resume a paused executor, or all that a restore has paused"},
 	"tasks": {
 		short: "List and manage the tasks of an executor",
-		long:  `Without a subcommand, this command is the same as "tasks list".`,
+		long:  `Lists the tasks of an executor, as "tasks list" does. The subcommands show and manage tasks.`,
 	},
 	"tasks list": {
 		short: "List tasks, newest first",
-		long:  `Lists the tasks of an executor, or those whose IDs begin with ID-PREFIX. Ended tasks are listed as long as the executor retains them.`,
+		long:  `Lists the tasks of an executor, or those whose IDs begin with ID-PREFIX, newest first. Ended tasks are listed as long as the executor retains them.`,
 	},
 	"tasks show": {short: "Show a task: attempts, input and result"},
 	"tasks retry": {
 		short: "Retry parked or failed tasks",
-		long:  `Retries the tasks with the given IDs, or all that match the filters. It reports each task that it skips, and does not wait for the tasks to end. The exit code is 1 if a task could not be repaired, and 3 if nothing matches or one of the IDs was skipped.`,
+		long:  `Retries the parked or failed tasks with the given IDs, or all that match the filters. It reports each task that it skips, and does not wait for the tasks to end. The exit code is 1 if a task could not be repaired, and 3 if nothing matches or one of the IDs was skipped.`,
 		example: `  distgear tasks retry mail welcome-17
   distgear tasks retry mail --state failed --action send --since 2h --reason "the server is back"`,
 	},

@@ -51,6 +51,12 @@ func writeGroupedUsage(c *cobra.Command, groups []flagGroup) error {
 	return err
 }
 
+// usageOfSetting returns the help of a setting's flag that does not store into settings.Settings. It marks
+// a word of the help as the name of the flag's argument.
+func usageOfSetting(name, argument string) string {
+	return strings.Replace(settings.Named(name).Usage(), argument, "`"+argument+"`", 1)
+}
+
 // A variableGroup is a heading in the help of a command, and the settings whose variables are listed under it.
 type variableGroup struct {
 	title string
@@ -63,7 +69,7 @@ func describeVariables(groups []variableGroup) string {
 
 	var b strings.Builder
 	for _, g := range groups {
-		fmt.Fprintf(&b, "\n\n%s:\n", g.title)
+		fmt.Fprintf(&b, "\n\n%s:\n", wrapText(g.title))
 		for name := range strings.FieldsSeq(g.names) {
 			setting := settings.Named(name)
 			text := strings.ReplaceAll(wrapTextAt(setting.Summary(), helpWidth-indent), "\n", "\n"+strings.Repeat(" ", indent))

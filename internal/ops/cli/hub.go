@@ -58,7 +58,7 @@ func (a *app) hubCmd() *cobra.Command {
 				a.PrintNote("--retain-bytes is only %d bytes, so the hub will soon refuse durable runs and tasks; a size takes a unit, as in 20GiB", s.RetainBytes)
 			}
 			if s.Peers != "" {
-				a.PrintNote("waiting until two of the hubs %s are there", s.Peers)
+				a.PrintNote("waiting until two of the hubs %s are up", s.Peers)
 			}
 
 			n, err := distgear.Join(ctx, distgear.Config{
@@ -67,7 +67,7 @@ func (a *app) hubCmd() *cobra.Command {
 				TLS: resolved.TLS, TLSOptional: s.TLSOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
-				return command.Errorf(command.NeverRan, "the hub does not start: %w%s", err, portInUseHint(err, "--listen"))
+				return command.Errorf(command.NeverRan, "cannot start the hub: %w%s", err, portInUseHint(err, "--listen"))
 			}
 			leave := func() error {
 				lctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
@@ -77,7 +77,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			server, err := gateway.Listen(n, http, gateway.Config{Token: token, TLS: resolved.TLS, Rights: rights, Logger: log, Origins: allowedOrigins(origins), Grace: requestGrace})
 			if err != nil {
-				return command.Errorf(command.NeverRan, "the gateway does not start: %w%s", errors.Join(err, leave()), portInUseHint(err, "--http"))
+				return command.Errorf(command.NeverRan, "cannot start the gateway: %w%s", errors.Join(err, leave()), portInUseHint(err, "--http"))
 			}
 
 			ledger := "not known yet: see distgear doctor"
@@ -107,9 +107,9 @@ func (a *app) hubCmd() *cobra.Command {
 	}
 
 	f := c.Flags()
-	f.StringVar(&listen, "listen", "127.0.0.1:4222", "`address` where nodes join, or the nats:// URLs of a running NATS; beyond loopback a token or --rights is required")
-	f.StringVar(&http, "http", gateway.DefaultAddr, "`address` of the gateway; beyond loopback a token or --rights is required")
-	f.StringSliceVar(&origins, "origin", nil, settings.Named("origins").Usage())
+	f.StringVar(&listen, "listen", "127.0.0.1:4222", "`address` where nodes join, or the nats:// URLs of a running NATS; a non-loopback address requires a token or --rights")
+	f.StringVar(&http, "http", gateway.DefaultAddr, "`address` of the gateway; a non-loopback address requires a token or --rights")
+	f.StringSliceVar(&origins, "origin", nil, usageOfSetting("origins", "origins"))
 	f.IntVar(&maxLevel, "max-level", 0, "highest feature `level` that the cluster may reach, so that hubs can be downgraded after an upgrade (default the highest that this release supports)")
 	command.AddSettingFlags(f, &s, "cluster", "name", "dir", "route", "peers", "ttl", "rights", "tls_optional", "memory_budget", "program_memory", "retain_bytes")
 	command.AddSettingFlags(f, &deprecated, "map_memory")

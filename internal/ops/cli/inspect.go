@@ -167,7 +167,7 @@ func (a *app) printList(what string, raw json.RawMessage, table func(*listRespon
 		for _, name := range []string{what, "cycles", "workers"} {
 			var lines []json.RawMessage
 			if rawLists[name] != nil && json.Unmarshal(rawLists[name], &lines) != nil {
-				return command.Errorf(command.Unknown, "the gateway sent what this version does not know")
+				return command.Errorf(command.Unknown, "the gateway sent a response that this version does not understand")
 			}
 			for _, l := range lines {
 				if err := a.PrintResult(string(l)); err != nil {

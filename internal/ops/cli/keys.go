@@ -35,7 +35,7 @@ func (a *app) newKey(*cobra.Command, []string) error {
 		b, _ := json.Marshal(map[string]string{"id": id, "key": key}) // strings cannot fail
 		return a.PrintResult(string(b))
 	}
-	a.PrintNote("its ID is %s; keep a copy apart from the hub's backups: what it seals is lost with it", id)
+	a.PrintNote("its ID is %s; keep a copy apart from the hub's backups: without it, the data that it encrypts is lost", id)
 	return a.PrintResult(key)
 }
 
@@ -93,7 +93,7 @@ func (a *app) resealRuns(c *cobra.Command, _ []string) error {
 		return err
 	}
 
-	text := fmt.Sprintf("sealed anew with the key %s: %d", done.Key, done.Runs)
+	text := fmt.Sprintf("re-encrypted with the key %s: %d", done.Key, done.Runs)
 	if a.JSON {
 		text = string(raw)
 	}
@@ -102,10 +102,10 @@ func (a *app) resealRuns(c *cobra.Command, _ []string) error {
 	}
 
 	if done.Busy > 0 {
-		a.PrintNote("left out because nodes work on them: %d; call this again later", done.Busy)
+		a.PrintNote("skipped because nodes are working on them: %d; run this command again later", done.Busy)
 	}
 	if done.Unreadable > 0 {
-		return command.Errorf(command.Failed, "left out because the gateway cannot open them: %d; `distgear keys` lists the keys that runs need", done.Unreadable)
+		return command.Errorf(command.Failed, "skipped because the gateway cannot decrypt them: %d; `distgear keys` lists the keys that runs need", done.Unreadable)
 	}
 	return nil
 }

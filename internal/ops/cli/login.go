@@ -89,9 +89,9 @@ func (a *app) loginCmd() *cobra.Command {
 				}
 				path, err := l.save(one.base)
 				if err != nil {
-					return command.Errorf(command.Failed, "the login cannot be kept: %w", err)
+					return command.Errorf(command.Failed, "cannot save the login: %w", err)
 				}
-				a.PrintNote("commands for %s now use this login, which is kept in %s", one.base, path)
+				a.PrintNote("commands for %s now use this login, which is saved in %s", one.base, path)
 			}
 			return nil
 		},
@@ -197,7 +197,7 @@ func (a *app) tokenCmd() *cobra.Command {
 			}
 
 			if granted&(rights.Metrics|rights.Observe) != 0 {
-				a.PrintNote("upgrade all hubs before you add this entry: a hub of 0.3.0 takes it for a fault of the whole file")
+				a.PrintNote("upgrade all hubs before you add this entry: a hub of 0.3.0 rejects the whole file because of it")
 			}
 			if granted&rights.Backup != 0 {
 				a.PrintNote("upgrade all hubs before you add this entry: a hub that does not know the right backup refuses the whole file")

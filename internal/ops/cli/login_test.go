@@ -43,7 +43,7 @@ func TestLogin(t *testing.T) {
 	t.Setenv("DISTGEAR_GATEWAY", url)
 
 	expect("whoami", "", command.Unreachable, "give --tls")
-	expect("login --tls certs/viewer", "wrong", command.NeverRan, "does not take this token")
+	expect("login --tls certs/viewer", "wrong", command.NeverRan, "rejected this token")
 	expect("login --tls certs/viewer", "", command.OK, "viewer may: look")
 	expect("runs cancel r", "", command.NeverRan, `does not allow "viewer" to operate`)
 
@@ -54,7 +54,7 @@ func TestLogin(t *testing.T) {
 	expect("audit --json", "", command.OK, `"who":"anna"`)
 	expect("state show shop", "", command.NeverRan, "no state named")
 	expect("audit --reads", "", command.OK, "GET /v1/states/shop\n")
-	expect("objects --token the-token-of-an-observer", "", command.OK, "values are left out")
+	expect("objects --token the-token-of-an-observer", "", command.OK, "values are omitted")
 	expect("audit --token the-token-of-an-observer", "", command.NeverRan, `does not allow "olga" to look`)
 	expect("token prometheus --may metrics", "", command.OK, "upgrade all hubs")
 	expect("whoami --tls viewer --gateway "+startSecuredHub(t), "", command.OK, "viewer may")

@@ -92,7 +92,7 @@ func nodeStates() (all []string) {
 func (f *nodeFilter) validate() error {
 	for _, s := range f.states {
 		if !slices.Contains(nodeStates(), s) {
-			return command.Errorf(command.Usage, "%s is no state of a node: want one of %s", s, strings.Join(nodeStates(), ", "))
+			return command.Errorf(command.Usage, "%s is not a node state: want one of %s", s, strings.Join(nodeStates(), ", "))
 		}
 	}
 	return nil

@@ -40,11 +40,11 @@ func (a *app) pauseCmd() *cobra.Command {
 			return a.changePause(c.Context(), "/v1/pauses", &r, func(p *record.Pause, changed bool) string {
 				switch {
 				case !changed:
-					return fmt.Sprintf("paused already, for %s: %s", formatAge(p.Since), show.OneLine(p.Reason))
+					return fmt.Sprintf("already paused, for %s: %s", formatAge(p.Since), show.OneLine(p.Reason))
 				case r.DryRun:
 					return fmt.Sprintf("dry run: %d runs and tasks would be held back now", p.Waiting)
 				}
-				return fmt.Sprintf("paused: `distgear resume%s` ends it; work that is not durable continues", pauseFlags(p))
+				return fmt.Sprintf("paused: resume with `distgear resume%s`; work that is not durable continues", pauseFlags(p))
 			})
 		},
 	}
@@ -114,7 +114,7 @@ func pauseFlags(p *record.Pause) (flags string) {
 
 // describePause explains the wait of a run or task for a pause.
 func describePause(target string) string {
-	return "for the pause of " + show.OneLine(target) + ": `distgear pauses` says why, and `distgear resume` ends it"
+	return "for the pause of " + show.OneLine(target) + ": `distgear pauses` shows why, and `distgear resume` ends it"
 }
 
 func (a *app) pausesCmd() *cobra.Command {

@@ -79,7 +79,7 @@ func (a *app) programsStopCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&body.Reason, "reason", "", "reason, which home prints and the timeline keeps")
+	c.Flags().StringVar(&body.Reason, "reason", "", "`reason` to print in the home process and record in the timeline")
 	return c
 }
 

@@ -57,7 +57,7 @@ func (a *app) raiseCmd() *cobra.Command {
 				r.id = "cli-" + strings.ToLower(rand.Text()[:16])
 			}
 			err = a.raise(c.Context(), cl, r)
-			return adviseLenient(err, "nothing ran; with --lenient it does: unknown fields are ignored then, and no input is null")
+			return adviseLenient(err, "nothing ran; with --lenient, unknown fields are ignored and missing input counts as null")
 		},
 	}
 
@@ -126,10 +126,10 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 		r.id = joinedRun(ctx, cl, r.id)
 	}
 
-	advice := "`distgear runs watch " + show.ShellQuote(r.id) + "` tells more"
+	advice := "`distgear runs watch " + show.ShellQuote(r.id) + "` shows the details"
 	switch e, _ := errors.AsType[*command.Error](err); {
 	case errors.Is(err, context.Canceled):
-		return command.Errorf(command.Unknown, "interrupted; the run goes on: %s", advice)
+		return command.Errorf(command.Unknown, "interrupted; the run continues: %s", advice)
 	case e != nil && e.Code == command.Unknown:
 		return command.Errorf(command.Unknown, "%w\n%s", err, advice)
 	case e != nil && e.Code == command.Failed:
@@ -138,7 +138,7 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 	case err != nil:
 		return err
 	case status == http.StatusAccepted && !r.async:
-		return command.Errorf(command.Unknown, "not over after %v; the run goes on: %s", r.timeout, advice)
+		return command.Errorf(command.Unknown, "not finished after %v; the run continues: %s", r.timeout, advice)
 	case r.async && a.JSON: // not out, which is the result if the run has ended already
 		out, _ = json.Marshal(map[string]string{"run": r.id})
 		return a.PrintResult(string(out))
@@ -245,7 +245,7 @@ func (a *app) readInput(ctx context.Context, args []string, verb string) ([]byte
 		if args[0] != "-" && strings.Contains(err.Error(), "double quotes") { // the shell may have removed them
 			hint = ` (single quotes keep them in a shell: '"text"', '{"name": "text"}')`
 		}
-		return nil, command.Errorf(command.Usage, "the input is no JSON: %w%s", err, hint)
+		return nil, command.Errorf(command.Usage, "the input is not valid JSON: %w%s", err, hint)
 	}
 	return text, nil
 }
@@ -298,7 +298,7 @@ func reportChanges(ctx context.Context, records iter.Seq2[record.Run, error], id
 		return last, context.Cause(ctx)
 	}
 	if !last.State.Final() {
-		return last, command.Errorf(command.Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(string(id)))
+		return last, command.Errorf(command.Unknown, "the gateway closed the stream before the run ended: keep following it with `distgear runs watch %s`", show.ShellQuote(string(id)))
 	}
 	return last, nil
 }

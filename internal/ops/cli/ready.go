@@ -48,7 +48,7 @@ func (a *app) readyCmd() *cobra.Command {
 			return a.PrintResult("ready")
 		},
 	}
-	c.Flags().Var((*durationFlag)(&wait), "wait", "keep asking for this `time`, also while the hub is starting")
+	c.Flags().Var((*durationFlag)(&wait), "wait", "keep polling for this `time`, even while the hub is starting")
 	return c
 }
 

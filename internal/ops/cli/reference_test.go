@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -182,11 +183,8 @@ func isSettingFlag(f *pflag.Flag) bool {
 func writeCommand(b *strings.Builder, c *cobra.Command, shared []string) {
 	path, text := helpPath(c), helpTexts[helpPath(c)]
 	level := strings.Repeat("#", 2+strings.Count(path, " "))
-	fmt.Fprintf(b, "\n%s %s\n\n`%s`: %s.\n", level, path, strings.TrimSuffix(c.UseLine(), " [flags]"), c.Short)
+	fmt.Fprintf(b, "\n%s %s\n\n`%s`\n\n%s\n", level, path, strings.TrimSuffix(c.UseLine(), " [flags]"), asMarkdown(cmp.Or(text.long, text.short+".")))
 
-	if text.long != "" {
-		fmt.Fprintf(b, "\n%s\n", asMarkdown(text.long))
-	}
 	if len(text.variables) > 0 {
 		b.WriteString("\nAt startup, the executable reads the variables for [programs](../configuration.md#programs) or [copies](../configuration.md#copies-of-a-server).\n")
 	}

@@ -42,8 +42,8 @@ func (a *app) repairCmd(use string, action record.RepairAction, r *repairRequest
 
 	r.filter.addFlags(c)
 	f := c.Flags()
-	f.BoolVar(&r.All, "all", false, "take every run, instead of IDs or filters")
-	f.StringVar(&r.Reason, "reason", "", "`reason`, which each run's journal keeps; no run is changed twice for the same one")
+	f.BoolVar(&r.All, "all", false, "select every run, instead of IDs or filters")
+	f.StringVar(&r.Reason, "reason", "", "`reason` to record in each run's journal; no run is changed twice for the same one")
 	f.BoolVar(&r.DryRun, "dry-run", false, "change nothing, and list what would be done")
 	return c
 }
@@ -51,7 +51,7 @@ func (a *app) repairCmd(use string, action record.RepairAction, r *repairRequest
 func (a *app) runsRetryCmd() *cobra.Command {
 	var r repairRequest
 	c := a.repairCmd("retry [ID...]", record.RepairRetry, &r)
-	c.Flags().BoolVar(&r.Force, "force", false, "also retry runs that were cancelled, terminated or forked, went on after their failure, or would repeat a step that may be done")
+	c.Flags().BoolVar(&r.Force, "force", false, "also retry runs that were cancelled, terminated or forked, continued after their failure, or would repeat a step that may be done")
 	return c
 }
 
@@ -69,7 +69,7 @@ func (a *app) runsDeleteCmd() *cobra.Command {
 	return c
 }
 
-const auditedReasonUsage = "`reason`, which the audit keeps"
+const auditedReasonUsage = "`reason` to record in the audit log"
 
 func (a *app) runsResolveCmd() *cobra.Command {
 	var r repairRequest
@@ -92,7 +92,7 @@ func (r *repairRequest) check(action record.RepairAction) error {
 	byIDs, byFilter := len(r.IDs) > 0, r.filter.query().Encode() != ""
 	switch {
 	case !byIDs && !byFilter && !r.All:
-		return command.Errorf(command.Usage, "say which runs: give IDs, or --label, --event, --state, --since or --until, or --all")
+		return command.Errorf(command.Usage, "no runs are selected: give IDs, or --label, --event, --state, --since or --until, or --all")
 	case byIDs && byFilter, r.All && (byIDs || byFilter):
 		return command.Errorf(command.Usage, "give only one of IDs, filters and --all")
 	case r.Reason != "" || r.DryRun:
@@ -101,13 +101,13 @@ func (r *repairRequest) check(action record.RepairAction) error {
 	case action == record.RepairDelete:
 		return reasonError("delete")
 	case !byIDs || action == record.RepairResolve:
-		return command.Errorf(command.Usage, "%s needs a --reason, which each run's journal keeps; --dry-run shows first what would be done", action)
+		return command.Errorf(command.Usage, "%s needs a --reason for each run's journal; --dry-run shows first what would be done", action)
 	}
 	return nil
 }
 
 func reasonError(verb string) error {
-	return command.Errorf(command.Usage, "%s needs a --reason, which the audit keeps; --dry-run shows first what would be done", verb)
+	return command.Errorf(command.Usage, "%s needs a --reason for the audit log; --dry-run shows first what would be done", verb)
 }
 
 // repairEvent is an event in the stream of a repair. The last has no Run.
@@ -144,7 +144,7 @@ func (a *app) streamRepair(ctx context.Context, path string, r *repairRequest) e
 	body, _ := json.Marshal(r) // strings and booleans
 	events := cl.streamOf(ctx, "POST", path, body)
 
-	advice := "repeat the command as it is, and it goes on with the other " + r.noun + r.alsoTakes
+	advice := "repeat the same command to continue with the other " + r.noun + r.alsoTakes
 	var last repairEvent
 	reported := time.Now()
 	for e, err := range decodeEvents[repairEvent](cl, events, "run", "end") {
@@ -185,7 +185,7 @@ func (a *app) printRepairEvent(e *repairEvent, dryRun bool) error {
 	case run.Result != record.RepairDone:
 		return a.PrintResult(fmt.Sprintf("%-8s %s: %s", run.Result, run.ID, show.OneLine(run.Why)))
 	case dryRun && run.State == "":
-		return a.PrintResult(fmt.Sprintf("%-8s %s: its retention is over", "would do", run.ID))
+		return a.PrintResult(fmt.Sprintf("%-8s %s: its retention has expired", "would do", run.ID))
 	case dryRun && run.Why != "":
 		return a.PrintResult(fmt.Sprintf("%-8s %s: it is %s; %s", "would do", run.ID, run.State, show.OneLine(run.Why)))
 	case dryRun:

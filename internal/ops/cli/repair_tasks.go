@@ -45,7 +45,7 @@ func (a *app) taskRepairCmd(action record.RepairAction) *cobra.Command {
 
 			// Older gateways have the routes for one task too.
 			if len(r.IDs) == 1 && !r.DryRun && r.Reason == "" {
-				return a.sendOperation(c.Context(), "POST", taskPath(args)+"/"+string(action), nil, "told: `distgear tasks show %s %s` shows what becomes of it", args[0], args[1])
+				return a.sendOperation(c.Context(), "POST", taskPath(args)+"/"+string(action), nil, "requested: `distgear tasks show %s %s` shows the outcome", args[0], args[1])
 			}
 			return a.streamRepair(c.Context(), executorPath(args[0])+"/repairs/"+string(action)+"?"+q.Encode(), &r)
 		},
@@ -53,7 +53,7 @@ func (a *app) taskRepairCmd(action record.RepairAction) *cobra.Command {
 
 	f := c.Flags()
 	f.AddFlagSet(filter)
-	f.BoolVar(&r.All, "all", false, "take every task of the executor, instead of IDs or filters")
+	f.BoolVar(&r.All, "all", false, "select every task of the executor, instead of IDs or filters")
 	f.StringVar(&r.Reason, "reason", "", auditedReasonUsage)
 	f.BoolVar(&r.DryRun, "dry-run", false, "change nothing, and list what would be done")
 	return c
@@ -64,11 +64,11 @@ func (r *repairRequest) checkTasks(action record.RepairAction, filter url.Values
 	byIDs, byFilter := len(r.IDs) > 0, len(filter) > 0
 	switch state := filter.Get("state"); {
 	case !byIDs && !byFilter && !r.All:
-		return command.Errorf(command.Usage, "say which tasks: give IDs, or --state, --action, --key, --prefix, --since or --until, or --all")
+		return command.Errorf(command.Usage, "no tasks are selected: give IDs, or --state, --action, --key, --prefix, --since or --until, or --all")
 	case byIDs && byFilter, r.All && (byIDs || byFilter):
 		return command.Errorf(command.Usage, "give only one of IDs, filters and --all")
 	case state != "" && !slices.Contains(executor.TaskStates(), state):
-		return command.Errorf(command.Usage, "%s is no state of a task: want one of %s", state, strings.Join(executor.TaskStates(), ", "))
+		return command.Errorf(command.Usage, "%s is not a task state: want one of %s", state, strings.Join(executor.TaskStates(), ", "))
 	case r.Reason == "" && !r.DryRun && (!byIDs || r.isDeletion):
 		return reasonError(string(action))
 	}

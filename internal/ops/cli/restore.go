@@ -58,7 +58,7 @@ func (a *app) restoreCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringSliceVar(&hubs, "hubs", nil, "`names` of three hubs, comma separated, as they will be given with --name (default: a single hub)")
+	c.Flags().StringSliceVar(&hubs, "hubs", nil, "comma-separated `names` of three hubs, as they will be given with --name (default a single hub)")
 	c.Flags().StringVar(&clusterName, "cluster", "", "`name` of the cluster, if FROM has several")
 	c.Flags().BoolVar(&oneOfThree, "one-of-three", false, "accept the directory of a hub of three as FROM, although it may lack the last changes of the others")
 	moment.addTo(c)

@@ -84,7 +84,7 @@ func (a *app) watchRuns(ctx context.Context, path string) error {
 			}
 			previous = current
 		}
-		return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return command.Errorf(command.Unreachable, "the gateway at %s closed the stream", cl.base)
 	})
 }
 
@@ -288,7 +288,7 @@ func describeWaits(rec record.Run) string {
 // adviseOnParked returns a line for each thing that an operator can do about a parked run.
 func adviseOnParked(rec *record.Run) []string {
 	id := show.ShellQuote(string(rec.ID))
-	first := fmt.Sprintf("decide: `distgear runs adopt %s` lets it go on if the present handler can continue it", id)
+	first := fmt.Sprintf("decide: `distgear runs adopt %s` resumes it if the current handler can continue it", id)
 	if runlog.OutlastsAdoption(rec.Error) {
 		first = "decide: start a program that fits it, and it continues; an adoption would park it again"
 	}
@@ -322,7 +322,7 @@ func describeFailedSteps(rec record.Run) string {
 			}
 			fmt.Fprintf(&b, "\n%-7s %s: %s", s.State, s.Name, strings.ReplaceAll(s.Error, "\n", "\n        "))
 			if s.State == "stuck" && !rec.State.Final() {
-				b.WriteString("\n        it is tried again slowly, unless its failure is permanent")
+				b.WriteString("\n        it is retried with backoff, unless its failure is permanent")
 				fmt.Fprintf(&b, "\n        decide: `distgear runs undo %s %s retry`; or `skip` or `done`, with `--reason WHY`", show.ShellQuote(string(rec.ID)), show.ShellQuote(s.Name))
 			}
 		}
@@ -335,7 +335,7 @@ func (a *app) runsWatchCmd() *cobra.Command {
 		Use: "watch ID",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return command.Errorf(command.Usage, "say which run: distgear runs watch ID; `distgear runs list --watch` tells what becomes of all")
+				return command.Errorf(command.Usage, "give the ID of a run: distgear runs watch ID; `distgear runs list --watch` follows all runs")
 			}
 			return nil
 		},
@@ -347,7 +347,7 @@ func (a *app) runsWatchCmd() *cobra.Command {
 
 			state, err := a.watchRunOrJournal(c.Context(), cl, args[0])
 			if err != nil {
-				return explainInterrupt(err, "the run goes on")
+				return explainInterrupt(err, "the run continues")
 			}
 			if state != record.OK {
 				return command.Errorf(command.Failed, "the run is %s", state)
@@ -406,7 +406,7 @@ func (a *app) watchRunOrJournal(ctx context.Context, cl *client, id string) (rec
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
-	return "", command.Errorf(command.Unknown, "the gateway ended the stream before the run was over: `distgear runs watch %s` goes on", show.ShellQuote(id))
+	return "", command.Errorf(command.Unknown, "the gateway closed the stream before the run ended: keep following it with `distgear runs watch %s`", show.ShellQuote(id))
 }
 
 // journalEvent is an event of a journal stream: an entry, a status, or the run's final state.
@@ -453,7 +453,7 @@ func (a *app) sendRunOperation(ctx context.Context, path string, body any, id st
 		}
 		return a.PrintResult(string(b))
 	}
-	a.PrintNote("the run was told: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(id))
+	a.PrintNote("requested: `distgear runs watch %s` shows the outcome", show.ShellQuote(id))
 	return nil
 }
 
@@ -474,6 +474,6 @@ func (a *app) runsUndoCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&reason, "reason", "", "`reason`, which the journal keeps; required for skip and done")
+	c.Flags().StringVar(&reason, "reason", "", "`reason` to record in the journal; required for skip and done")
 	return c
 }

@@ -24,7 +24,7 @@ func TestRunsShow_NeedsAndUntaken(t *testing.T) {
 
 	for _, want := range []string{
 		"\nwaits   for a worker of pay zone=a",
-		"it is tried again slowly, unless its failure is permanent",
+		"it is retried with backoff, unless its failure is permanent",
 		`[2J; now: {"why": "a\u001bb"}`,
 		"\nuntaken signal empty\n",
 		"book  omitted: 9 failed attempts are not kept",

@@ -24,7 +24,7 @@ func schedulePath(name string) (string, error) {
 	case !ok:
 		return "/v1/schedules/" + url.PathEscape(name), nil
 	case executorName == "" || scheduleName == "":
-		return "", command.Errorf(command.Usage, "%s is no name of a schedule: want NAME, or EXECUTOR/NAME", name)
+		return "", command.Errorf(command.Usage, "%s is not a schedule name: want NAME, or EXECUTOR/NAME", name)
 	}
 	return executorPath(executorName) + "/schedules/" + url.PathEscape(scheduleName), nil
 }
@@ -42,10 +42,10 @@ func (a *app) schedulesCmd() *cobra.Command {
 
 	c.AddCommand(
 		a.schedulesShowCmd(),
-		a.scheduleVerbCmd("pause", "POST", "paused: `distgear schedules resume %s` ends it"),
-		a.scheduleVerbCmd("resume", "POST", "%s goes on"),
+		a.scheduleVerbCmd("pause", "POST", "paused: resume it with `distgear schedules resume %s`"),
+		a.scheduleVerbCmd("resume", "POST", "resumed %s"),
 		a.schedulesRunCmd(),
-		a.scheduleVerbCmd("remove", "DELETE", "%s is removed, its runs or tasks stay"),
+		a.scheduleVerbCmd("remove", "DELETE", "removed %s; its runs and tasks are kept"),
 	)
 	return c
 }
@@ -190,9 +190,9 @@ func (a *app) runSchedule(ctx context.Context, name string) error {
 		return err
 	}
 	if begun.Run != "" {
-		a.PrintNote("raised: `distgear runs watch %s` shows what becomes of it", show.ShellQuote(begun.Run))
+		a.PrintNote("raised: `distgear runs watch %s` shows the outcome", show.ShellQuote(begun.Run))
 	} else {
-		a.PrintNote("submitted: `distgear tasks show %s %s` shows what becomes of it", show.ShellQuote(begun.Executor), show.ShellQuote(begun.Task))
+		a.PrintNote("submitted: `distgear tasks show %s %s` shows the outcome", show.ShellQuote(begun.Executor), show.ShellQuote(begun.Task))
 	}
 	return a.PrintResult(begun.Run + begun.Task)
 }

@@ -44,7 +44,7 @@ func (a *app) runsSignalCmd() *cobra.Command {
 			}
 
 			err = a.sendSignal(c.Context(), args[0], &body, lenient, wait)
-			return adviseLenient(err, "nothing was sent; with --lenient it is: unknown fields are ignored then")
+			return adviseLenient(err, "nothing was sent; with --lenient, unknown fields are ignored")
 		},
 	}
 
@@ -88,7 +88,7 @@ func (a *app) sendSignal(ctx context.Context, id string, body *signalBody, lenie
 	case err != nil:
 		return explainInterrupt(err, "the run may have the signal")
 	case status == http.StatusAccepted:
-		return command.Errorf(command.Unknown, "the run has the signal, and has not replied after %v: `distgear runs watch %s` tells more", wait, show.ShellQuote(id))
+		return command.Errorf(command.Unknown, "the run has the signal, and has not replied after %v: `distgear runs watch %s` shows the details", wait, show.ShellQuote(id))
 	}
 	return a.PrintResult(string(reply))
 }

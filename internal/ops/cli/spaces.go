@@ -206,7 +206,7 @@ func (a *app) streamEntries(ctx context.Context, cl *client, path string, seen f
 		}
 		printEvent = a.printSpaceChange
 	}
-	return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
+	return command.Errorf(command.Unreachable, "the gateway at %s closed the stream", cl.base)
 }
 
 func (a *app) printSpaceChange(raw json.RawMessage) error {

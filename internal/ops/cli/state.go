@@ -106,7 +106,7 @@ func (a *app) stateShowCmd() *cobra.Command {
 
 	c.Flags().IntVar(&limit, "limit", 100, "maximum `number` of elements of each map, slice or channel")
 	c.Flags().IntVar(&depth, "depth", 0, "maximum `number` of nested levels (default 32)")
-	c.Flags().StringVar(&after, "after", "", "continue the value at PATH from this `cursor`, which an earlier answer has given")
+	c.Flags().StringVar(&after, "after", "", "continue the value at PATH from this `cursor`, from an earlier response")
 	c.Flags().BoolVar(&newNames, "new-names", false, "print renamed fields under their new names")
 	return c
 }
@@ -135,7 +135,7 @@ func (a *app) printStateValue(name string, raw json.RawMessage, hasNewNames bool
 		if o.Next != "" {
 			next += " --after " + show.ShellQuote(o.Next)
 		}
-		a.PrintNote("left out: %s; see %s", o.What, next)
+		a.PrintNote("omitted: %s; see %s", o.What, next)
 	}
 	a.noteParkedWork(name, v.Parked)
 	return nil
@@ -162,7 +162,7 @@ func (a *app) stateLocksCmd() *cobra.Command {
 	}
 
 	c.Flags().IntVar(&limit, "limit", 20, "maximum `number` of moving items to list")
-	c.Flags().BoolVar(&held, "held", false, "list only the locks that are held long")
+	c.Flags().BoolVar(&held, "held", false, "list only long-held locks")
 	return c
 }
 
@@ -174,11 +174,11 @@ func (a *app) printStateLocks(raw json.RawMessage, onlyHeld bool) error {
 
 	switch {
 	case onlyHeld && list.Held == nil:
-		return command.Errorf(command.NeverRan, "the hub or its gateway is of an older release, which does not know who holds a lock; upgrade the hubs")
+		return command.Errorf(command.NeverRan, "the hub or its gateway is from an older release, which does not know who holds a lock; upgrade the hubs")
 	case onlyHeld:
 		return a.printHeldLocks(&list)
 	case len(list.Held) > 0 && a.JSON: // scripts expect one kind of line
-		a.PrintNote("some locks are held long: list them with --held")
+		a.PrintNote("some locks have been held for a long time: list them with --held")
 	case len(list.Held) > 0:
 		if err := cmp.Or(a.printHeldLocks(&list), a.PrintResult("")); err != nil {
 			return err
@@ -229,8 +229,8 @@ func (a *app) stateHandoverCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&body.Reason, "reason", "", "reason, which the audit keeps")
-	c.Flags().Var((*durationFlag)(&wait), "wait", "wait for this `time` until another copy serves; 0 returns at once")
+	c.Flags().StringVar(&body.Reason, "reason", "", "`reason` to record in the audit log")
+	c.Flags().Var((*durationFlag)(&wait), "wait", "wait for this `time` until another copy serves; 0 returns immediately")
 	return c
 }
 
@@ -256,7 +256,7 @@ func (a *app) awaitSuccessor(ctx context.Context, before status.State, wait time
 	if err == nil {
 		err = fmt.Errorf("no other copy serves after %v", wait)
 	}
-	return before, command.Errorf(command.Unknown, "the handover has begun, and `distgear state list` shows how far it has come: %v", err)
+	return before, command.Errorf(command.Unknown, "the handover has begun, and `distgear state list` shows its progress: %v", err)
 }
 
 func (a *app) stateDropCmd() *cobra.Command {
@@ -279,6 +279,6 @@ func (a *app) stateDropCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&body.Reason, "reason", "", "reason, which the audit keeps")
+	c.Flags().StringVar(&body.Reason, "reason", "", "`reason` to record in the audit log")
 	return c
 }

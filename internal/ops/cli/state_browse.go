@@ -76,7 +76,7 @@ func (a *app) stateSearchCmd() *cobra.Command {
 	}
 
 	c.Flags().IntVar(&limit, "limit", 100, "stop after this `number` of matches; 0 lists all")
-	c.Flags().StringVar(&after, "after", "", "continue the search from this `cursor`, which an earlier one has given")
+	c.Flags().StringVar(&after, "after", "", "continue the search from this `cursor`, from an earlier search")
 	return c
 }
 
@@ -107,7 +107,7 @@ func (a *app) endSearch(last *status.StateMatches, found int) error {
 	case last.Complete:
 		a.PrintNote("the search is complete (matches: %d, values: %d)", found, last.Searched)
 	case last.Next != "":
-		a.PrintNote("there may be more: give a larger --limit, or go on with --after %s", show.ShellQuote(show.Escape(last.Next)))
+		a.PrintNote("there may be more: give a larger --limit, or continue with --after %s", show.ShellQuote(show.Escape(last.Next)))
 	default:
 		return command.Errorf(command.Failed, "the search is not complete: some values lie too deep, as at the end of a long chain of pointers; "+
 			"`distgear state export` has them all")

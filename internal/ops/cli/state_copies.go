@@ -123,10 +123,10 @@ func endRows(ends []status.CopyEnd) [][]string {
 func notesOnCopies(state *status.StateCopies) (notes []string) {
 	name := show.OneLine(show.ShellQuote(state.Name))
 	if !state.Exists {
-		notes = append(notes, "there is no such state: all its copies have ended before one has joined")
+		notes = append(notes, "there is no such state: all its copies exited before any had joined")
 	}
 	if state.More {
-		notes = append(notes, "some copies or locks are left out")
+		notes = append(notes, "some copies or locks are omitted")
 	}
 
 	builds := map[string]bool{}
@@ -134,7 +134,7 @@ func notesOnCopies(state *status.StateCopies) (notes []string) {
 		builds[c.Build] = true
 	}
 	if len(builds) > 1 {
-		notes = append(notes, fmt.Sprintf("%d different builds run", len(builds)))
+		notes = append(notes, fmt.Sprintf("%d different builds are running", len(builds)))
 	}
 	if slices.ContainsFunc(state.Copies, func(c status.Copy) bool { return !c.Reports }) {
 		notes = append(notes, "a copy without a host has sent no report: it is just starting, or an older release has built it")
@@ -145,7 +145,7 @@ func notesOnCopies(state *status.StateCopies) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%s was lost %s (%s); see distgear state copies %s --ended", show.OneLine(e.Name), formatAgo(e.At), show.OneLine(e.Describe()), name))
 	}
 	if slices.ContainsFunc(state.Held, func(l status.LongLock) bool { return l.Waiting > 0 }) {
-		notes = append(notes, "goroutines wait for a lock that is held long; see distgear state locks "+name)
+		notes = append(notes, "goroutines are waiting for a long-held lock; see distgear state locks "+name)
 	}
 	return notes
 }
@@ -157,7 +157,7 @@ func (a *app) printHeldLocks(list *status.MovingLocks) error {
 	}
 
 	if list.MoreHeld {
-		a.PrintNote("further locks are held long, and are left out")
+		a.PrintNote("more long-held locks are omitted")
 	}
 	labels := labelLocks(list.Held)
 	for _, l := range list.Held {

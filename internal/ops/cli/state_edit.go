@@ -36,8 +36,8 @@ type editRequest struct {
 func (q *editRequest) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "print the old and the new value, and change nothing")
 	c.Flags().StringVar(&q.condition, "if", "", "change nothing unless PATH has this `value`; of a struct, some fields are enough")
-	c.Flags().StringArrayVar(&q.Despite, "despite", nil, "do not wait for the lock or function with this `name`, which a refusal has given (repeatable)")
-	c.Flags().StringVar(&q.Reason, "reason", "", "reason, which the audit keeps")
+	c.Flags().StringArrayVar(&q.Despite, "despite", nil, "do not wait for the lock or function with this `name`, as printed by a refusal (repeatable)")
+	c.Flags().StringVar(&q.Reason, "reason", "", "`reason` to record in the audit log")
 }
 
 // flagOfDigit is in the error for a negative number, which looks like some flags.
@@ -129,7 +129,7 @@ func (a *app) readValueFile(ctx context.Context, name string) (json.RawMessage, 
 
 	text, err := userjson.Text(data)
 	if err != nil {
-		return nil, command.Errorf(command.Usage, "the value is no JSON: %w", err)
+		return nil, command.Errorf(command.Usage, "the value is not valid JSON: %w", err)
 	}
 	return text, nil
 }

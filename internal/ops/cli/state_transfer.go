@@ -42,7 +42,7 @@ func (a *app) stateExportCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error { return a.exportState(c.Context(), args[0], reason) },
 	}
 
-	c.Flags().StringVar(&reason, "reason", "", "reason, which the audit keeps")
+	c.Flags().StringVar(&reason, "reason", "", "`reason` to record in the audit log")
 	return c
 }
 
@@ -156,7 +156,7 @@ func (a *app) stateImportCmd() *cobra.Command {
 		},
 	}
 
-	c.Flags().StringVar(&reason, "reason", "", "reason, which the audit keeps")
+	c.Flags().StringVar(&reason, "reason", "", "`reason` to record in the audit log")
 	c.Flags().BoolVar(&isEdited, "edited", false, "accept a file with more or fewer lines than the export wrote")
 	return c
 }
@@ -183,7 +183,7 @@ func (a *app) importState(ctx context.Context, name, reason string, isEdited boo
 	query := url.Values{"reason": {reason}, "edited": {strconv.FormatBool(isEdited)}}
 	res, err := cl.send(ctx, http.MethodPost, transferPath(name, "import")+query.Encode(), nil, body, "")
 	if failure, ok := errors.AsType[*command.Error](err); ok && failure.Code == command.Unknown {
-		err = fmt.Errorf("%w\na state is imported wholly or not at all, and `distgear state list` shows which", err)
+		err = fmt.Errorf("%w\nan import is atomic, and `distgear state list` shows whether it succeeded", err)
 	}
 	if err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (a *app) tasksListCmd(use string) *cobra.Command {
 		Use: use, Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.state != "" && !slices.Contains(executor.TaskStates(), f.state) {
-				return command.Errorf(command.Usage, "%s is no state of a task: want one of %s", f.state, strings.Join(executor.TaskStates(), ", "))
+				return command.Errorf(command.Usage, "%s is not a task state: want one of %s", f.state, strings.Join(executor.TaskStates(), ", "))
 			}
 
 			cl, err := a.newClient()
@@ -198,7 +198,7 @@ func (a *app) watchTask(ctx context.Context, cl *client, path string) error {
 				return err
 			}
 		}
-		return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return command.Errorf(command.Unreachable, "the gateway at %s closed the stream", cl.base)
 	})
 
 	if err == nil && isFinalTaskState(state) && state != "ok" {
@@ -250,7 +250,7 @@ func describeTask(t *executor.TaskInfo) string {
 		state += ", at node " + string(t.Node)
 	}
 	if t.Executor == durableEvents {
-		line("run", "of a durable event: `distgear runs show %s` tells more", show.ShellQuote(string(t.ID)))
+		line("run", "of a durable event: `distgear runs show %s` shows the details", show.ShellQuote(string(t.ID)))
 	}
 	line("action", "%s", t.Action)
 	line("state", "%s", state)
@@ -313,13 +313,13 @@ func (a *app) tasksParkCmd() *cobra.Command {
 		Use: "park EXECUTOR ID", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if reason == "" {
-				return command.Errorf(command.Usage, "park needs a --reason: the task keeps it for who looks after it")
+				return command.Errorf(command.Usage, "park needs a --reason: it is recorded in the task for other operators")
 			}
 			body := map[string]string{"reason": reason}
-			return a.sendOperation(c.Context(), "POST", taskPath(args)+"/park", body, "told: `distgear tasks retry %s %s` has it run again", args[0], args[1])
+			return a.sendOperation(c.Context(), "POST", taskPath(args)+"/park", body, "requested: `distgear tasks retry %s %s` runs it again", args[0], args[1])
 		},
 	}
 
-	c.Flags().StringVar(&reason, "reason", "", "`reason`, which the task keeps (required)")
+	c.Flags().StringVar(&reason, "reason", "", "`reason` to record in the task (required)")
 	return c
 }

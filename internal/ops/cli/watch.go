@@ -57,6 +57,6 @@ func (a *app) watchList(ctx context.Context, cl *client, path, name string, show
 				return err
 			}
 		}
-		return command.Errorf(command.Unreachable, "the gateway at %s has ended the stream", cl.base)
+		return command.Errorf(command.Unreachable, "the gateway at %s closed the stream", cl.base)
 	})
 }

@@ -229,7 +229,7 @@ func checkDeploy(f *evidence, result string) []Check {
 
 	return []Check{
 		newCheck("the run and all its steps are ok", f.wantRunState(record.OK), f.wantStepStates("ok")),
-		newCheck("one fetch on each of the three nodes, all at once", on, f.wantConcurrent(fetchSteps()...)),
+		newCheck("one fetch on each of the three nodes, all concurrently", on, f.wantConcurrent(fetchSteps()...)),
 		newCheck("join waited for all three, start for join", f.wantDependencyOrder()),
 		newCheck("checksums flowed from step to step into the result, and fit the files on disk", f.wantChecksumChain(result)),
 	}

@@ -179,7 +179,7 @@ func TestDurableChecks(t *testing.T) {
 		want     string // empty: all is well
 	}{
 		{"kept", false, func(*takeover) {}, ""},
-		{"nobody took over", false, func(x *takeover) { x.successor = "" }, `"m1" was killed, and "" went on`},
+		{"nobody took over", false, func(x *takeover) { x.successor = "" }, `"m1" was killed, and "" resumed the run`},
 		{"done twice", false, func(x *takeover) { x.journal = append(x.journal, x.journal[4]) }, `pack: "do" 2 times, not 1`},
 		{"undone", false, func(x *takeover) { x.journal = append(x.journal, entry{Step: "o1.pay", What: "undo"}) }, `pay: "undo" 1 times, not 0`},
 		{"killed too late", false, func(x *takeover) { x.kept, x.ran = 4, 2 }, "4 kept, 2 run"},

@@ -68,7 +68,7 @@ type Options struct {
 }
 
 // ErrChecks means that at least one check failed.
-var ErrChecks = errors.New("the demo did not end as the rules say")
+var ErrChecks = errors.New("the demo did not end as expected")
 
 const (
 	clusterName = "demo"
@@ -104,7 +104,7 @@ type demo struct {
 
 // Run runs the demo until it finishes or ctx ends.
 func Run(ctx context.Context, o Options) (err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, demoTimeout, fmt.Errorf("not over after %v", demoTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, demoTimeout, fmt.Errorf("not finished after %v", demoTimeout))
 	defer cancel()
 
 	if o.Exe == "" {
@@ -134,7 +134,7 @@ func Run(ctx context.Context, o Options) (err error) {
 
 	if err != nil && !errors.Is(err, context.Canceled) && d.fleet != nil {
 		if said := d.fleet.stderrOutput(); said != "" {
-			d.screen.note("what the workers said:\n" + said)
+			d.screen.note("output of the workers:\n" + said)
 		}
 	}
 	d.screen.close(Summary{OK: err == nil, Checks: d.checks, Failed: d.failed, Millis: time.Since(began).Milliseconds(), Error: errorText(err)})

@@ -58,7 +58,7 @@ func (k *actions) onOrder(ctx context.Context, r *distgear.Run, in deployment) (
 }
 
 func (d *demo) phaseStartMasters(ctx context.Context) error {
-	d.screen.heading(0, "A hub, two workers, two masters", "m1 and m2 handle the durable event order; w1 and w2 do its six steps. All are processes of their own; the hub keeps the journal.")
+	d.screen.heading(0, "A hub, two workers, two masters", "m1 and m2 handle the durable event order; w1 and w2 do its six steps. All are separate processes; the hub keeps the journal.")
 	return d.startNodes(ctx, workers[0], workers[1], masters[0], masters[1])
 }
 
@@ -69,8 +69,8 @@ func (d *demo) phaseKillMaster(ctx context.Context) error {
 		return err
 	}
 
-	d.screen.note(fmt.Sprintf("%s goes on: %d steps kept, %d run", t.successor, t.kept, t.ran))
-	d.screen.note("what `distgear runs show` would tell:\n" + show.Timeline(t.rec.Journal, show.Plain))
+	d.screen.note(fmt.Sprintf("%s resumed the run: %d steps kept, %d run", t.successor, t.kept, t.ran))
+	d.screen.note("what `distgear runs show` would print:\n" + show.Timeline(t.rec.Journal, show.Plain))
 	d.reportChecks(checkKept(t))
 
 	d.screen.note("starting " + string(t.victim) + " again")
@@ -84,7 +84,7 @@ func (d *demo) phaseKillMasterInRollback(ctx context.Context) error {
 		return err
 	}
 
-	d.screen.note(fmt.Sprintf("%s goes on: %d undos kept, %d run, in this order: %s", t.successor, t.kept, t.ran, t.undoOrder()))
+	d.screen.note(fmt.Sprintf("%s resumed the run: %d undos kept, %d run, in this order: %s", t.successor, t.kept, t.ran, t.undoOrder()))
 	d.reportChecks(checkUndoneOnce(t))
 	return nil
 }
@@ -202,7 +202,7 @@ func (t *takeover) wantMinDuration(d time.Duration) string {
 // and does not judge it: that depends on the machine.
 func (t *takeover) checkTakeover() Check {
 	return newCheck("the other master took the run over",
-		want(isMaster(t.victim) && isMaster(t.successor) && t.successor != t.victim, "%q was killed, and %q went on", t.victim, t.successor))
+		want(isMaster(t.victim) && isMaster(t.successor) && t.successor != t.victim, "%q was killed, and %q resumed the run", t.victim, t.successor))
 }
 
 // checkKept checks an order whose master was killed in the middle of the plan.
@@ -213,7 +213,7 @@ func checkKept(t *takeover) []Check {
 			want(t.kept == killStep && t.ran == len(orderSteps())-killStep, "%d kept, %d run", t.kept, t.ran)),
 		newCheck("by the workers' journal each step was done once, and nothing was undone",
 			t.wantEntryCount("do", 1, orderSteps()...), t.wantEntryCount("done", 1, orderSteps()...), t.wantEntryCount("undo", 0, orderSteps()...)),
-		newCheck("each waited for the one before it, over the change of masters, and the record tells how long it took", t.wantDependencyOrder(), t.wantMinDuration(orderStepTime)),
+		newCheck("each waited for the one before it, across the failover, and the record shows how long it took", t.wantDependencyOrder(), t.wantMinDuration(orderStepTime)),
 		newCheck("there is one file of each step", t.wantFileCount(len(orderSteps()))),
 	}
 }
@@ -228,7 +228,7 @@ func checkUndoneOnce(t *takeover) []Check {
 			want(strings.Contains(t.rec.Error, "port 8080 is taken"), "its error is %q", t.rec.Error), want(t.kept == last-killStep, "%d undone before the kill", t.kept)),
 		newCheck("by the workers' journal each step was done once and undone once",
 			t.wantEntryCount("do", 1, all...), t.wantEntryCount("done", 1, all[:last]...), t.wantEntryCount("undo", 1, all...), t.wantEntryCount("undone", 1, all...)),
-		newCheck("undone in reverse order, over the change of masters", t.wantReverseUndoInRecord(), t.wantReverseUndoInJournal()),
+		newCheck("undone in reverse order, across the failover", t.wantReverseUndoInRecord(), t.wantReverseUndoInJournal()),
 		newCheck("none of its files is left", t.wantNoFiles()),
 	}
 }

@@ -11,12 +11,12 @@ import (
 )
 
 func (d *demo) phaseStartWorkers(ctx context.Context) error {
-	d.screen.heading(0, "A hub and three workers", "The hub is in this process; w1, w2 and w3 are processes of their own.")
+	d.screen.heading(0, "A hub and three workers", "The hub is in this process; w1, w2 and w3 are separate processes.")
 	return d.startNodes(ctx, workers[:]...)
 }
 
 func (d *demo) phaseDeploy(ctx context.Context) error {
-	d.screen.heading(1, "A deploy over three nodes", "Three fetches at once, a join that waits for them, a start on any node.")
+	d.screen.heading(1, "A deploy over three nodes", "Three concurrent fetches, a join that waits for them, a start on any node.")
 	f, err := d.deploy.Raise(ctx, d.node, deployment{Release: "v1"})
 	rec, out, err := showRaised(ctx, d, f, err)
 	if err != nil {

@@ -110,11 +110,11 @@ func summaryText(s Summary, ink show.Ink) string {
 	took := (time.Duration(s.Millis) * time.Millisecond).Seconds()
 	switch {
 	case s.OK:
-		return fmt.Sprintf("\n%s all %d checks held, %.1f s", ink("✓", "✓"), s.Checks, took)
+		return fmt.Sprintf("\n%s all %d checks passed, %.1f s", ink("✓", "✓"), s.Checks, took)
 	case s.Failed > 0:
 		return fmt.Sprintf("\n%s %d of %d checks failed, %.1f s", ink("✗", "✗"), s.Failed, s.Checks, took)
 	}
-	return fmt.Sprintf("\n%s broken off after %.1f s: %s", ink("✗", "✗"), took, s.Error)
+	return fmt.Sprintf("\n%s aborted after %.1f s: %s", ink("✗", "✗"), took, s.Error)
 }
 
 // jsonScreen writes a JSON object per line.

@@ -79,7 +79,7 @@ func (b *besideCheck) report(ctx context.Context) error {
 		return toolchain.RefuseUnlessInsisted(b.Errs, fmt.Sprintf("this server could not be checked: %v\n%s", b.err, b.whyParserIsOld))
 	}
 	if b.err != nil {
-		b.warnf("this server could not be checked, and may be wrong as copies: %v", b.err)
+		b.warnf("this server could not be checked, and may misbehave as copies: %v", b.err)
 		return nil //nolint:nilerr // a fault of the check must not stop a build
 	}
 

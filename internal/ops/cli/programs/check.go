@@ -116,13 +116,13 @@ func (a *app) printFindings(report check.Report, copies *check.Copies) error {
 	if !a.JSON && report.HasUnchanged {
 		a.PrintNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
 		if counts[check.Travels] > 0 {
-			a.PrintNote("whether goroutines do travel is decided while they run: see `distgear run -explain`")
+			a.PrintNote("whether goroutines migrate is decided at run time: see `distgear run -explain`")
 		}
 	}
 
 	var faults []string
 	if counts[check.Refused]+counts[check.Luck] > 0 {
-		faults = append(faults, fmt.Sprintf("refused: %d; right only by luck: %d", counts[check.Refused], counts[check.Luck]))
+		faults = append(faults, fmt.Sprintf("refused: %d; correct only by luck: %d", counts[check.Refused], counts[check.Luck]))
 	}
 	if counts[check.Wrong] > 0 {
 		faults = append(faults, fmt.Sprintf("wrong in durable handlers: %d", counts[check.Wrong]))
@@ -176,7 +176,7 @@ func (a *app) summarizeCopies(findings []check.Finding, counts map[check.Kind]in
 	if !a.JSON {
 		a.PrintNote("%s", howToAccept(findings[first]))
 	}
-	return a.faultsFound("refused: %d; wrong as copies: %d; lost with a copy: %d; right only by luck: %d",
+	return a.faultsFound("refused: %d; wrong as copies: %d; lost with a copy: %d; correct only by luck: %d",
 		counts[check.Refused], counts[check.Wrong], counts[check.Lost], counts[check.Luck])
 }
 

@@ -104,7 +104,7 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 
 	switch state := fmt.Sprintf("state %q at %s", s.State, address.Redact(s.Hub)); {
 	case errors.Is(err, relay.ErrNoState):
-		v.Kind, v.What = "new", "there is no "+state+" yet, and this build would begin it"
+		v.Kind, v.What = "new", "there is no "+state+" yet, and this build would create it"
 	case err != nil:
 		return v, err
 	case exit == 0:

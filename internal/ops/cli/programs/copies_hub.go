@@ -87,7 +87,7 @@ func (h *stateHub) whyNotReady(copies int) string {
 		return "it is stopping"
 	}
 	if len(h.attached) < copies || h.sharing.HasOneActive() && len(h.roles) < copies {
-		return "it waits for its hub"
+		return "it is waiting for its hub"
 	}
 	if h.sharing.HasOneActive() {
 		var reason string
@@ -119,7 +119,7 @@ func (h *stateHub) whyNotActive(copies int) string {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	reason := "it waits for its hub"
+	reason := "it is waiting for its hub"
 	for _, role := range h.roles {
 		if reason = role.WhyNotActive(); reason == "" {
 			break
@@ -142,7 +142,7 @@ func (h *stateHub) describeState(p *relay.Process) {
 		c.Notify(warning)
 	}
 	if p.FoundNoState() && len(h.sharing.Roots) > 0 { // under a wrong name, a server would seem to have lost its data
-		c.Notify(fmt.Sprintf("the hub at %s has no state %q yet: the first copy that joins begins it", address.Redact(c.Hub), c.Name))
+		c.Notify(fmt.Sprintf("the hub at %s has no state %q yet: the first copy that joins creates it", address.Redact(c.Hub), c.Name))
 	}
 	if !p.IsDurable() {
 		c.Notify(fmt.Sprintf("the hub keeps the state %q only in memory, so it ends with the hub; start the hub with --dir to keep it", c.Name))

@@ -24,7 +24,7 @@ func variableOfState() string {
 
 // checkBuildWithoutRoots refuses a built file that is deployed as a copy, and cannot be one.
 func (a *app) checkBuildWithoutRoots(name string, s *settings.Settings) error {
-	const advice = "build it in the folder whose " + distgear.ConfigFile + " names the roots"
+	const advice = "build it in the directory whose " + distgear.ConfigFile + " names the roots"
 	if variableOfState() == "DISTGEAR_STATE" { // the other variable names a program run too
 		return command.Errorf(command.NeverRan, "DISTGEAR_STATE is set, but %s was built without roots, so it would share and store nothing: %s, or unset DISTGEAR_STATE", name, advice)
 	}
@@ -38,6 +38,6 @@ func (a *app) checkBuildWithoutRoots(name string, s *settings.Settings) error {
 func (a *app) warnOfTwoStates() {
 	state, run := strings.TrimSpace(os.Getenv("DISTGEAR_STATE")), strings.TrimSpace(os.Getenv("DISTGEAR_RUN"))
 	if state != "" && run != "" && state != run {
-		a.warnf("DISTGEAR_STATE and DISTGEAR_RUN name different states, and the first counts: unset one of the two")
+		a.warnf("DISTGEAR_STATE and DISTGEAR_RUN name different states, and the first takes precedence: unset one of the two")
 	}
 }

@@ -35,7 +35,7 @@ func parseDirect(s *settings.Settings, isDurable bool) (d directRun, err error) 
 		return d, fmt.Errorf("DISTGEAR_DIRECT is %q: want true or false", s.Run.Direct)
 	}
 	if d.isWanted && isDurable {
-		return d, errors.New("a run cannot be both direct (DISTGEAR_DIRECT) and durable (DISTGEAR_DURABLE): a direct run outlives its hub anyway, so leave out durable")
+		return d, errors.New("a run cannot be both direct (DISTGEAR_DIRECT) and durable (DISTGEAR_DURABLE): a direct run outlives its hub anyway, so omit durable")
 	}
 	return d, nil
 }

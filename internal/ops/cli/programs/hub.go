@@ -168,14 +168,14 @@ func (h *remoteHub) attach(ctx context.Context, config relay.Config, conn net.Co
 
 	p, err := h.attachMember(ctx, config, conn)
 	if errors.Is(err, relay.ErrOtherBuild) {
-		return nil, fmt.Errorf("%w\n\tcopy one file of `distgear build` to all machines; builds in different folders are the same only with -trimpath, and with the same source, flags, Go and distgear", err)
+		return nil, fmt.Errorf("%w\n\tcopy one file of `distgear build` to all machines; builds in different directories are the same only with -trimpath, and with the same source, flags, Go and distgear", err)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	if h.config.Role == relay.First && p.Number() != protocol.Home {
-		line := fmt.Sprintf("the run %q has begun already, so this process joins it as a member", h.config.Name)
+		line := fmt.Sprintf("the run %q has already started, so this process joins it as a member", h.config.Name)
 		if h.hasArgs {
 			line += " and ignores its arguments"
 		}
@@ -200,7 +200,7 @@ func (h *remoteHub) noteFirstSession(warning string) {
 		h.notify(warning)
 	}
 	if h.config.Name != h.wantedName {
-		h.notify(fmt.Sprintf("%q is running already, so this run is named %q", h.wantedName, h.config.Name))
+		h.notify(fmt.Sprintf("%q is already running, so this run is named %q", h.wantedName, h.config.Name))
 	}
 }
 
@@ -247,7 +247,7 @@ func (h *remoteHub) close() (cause string) {
 		case p.(relayed).IsPatient(): // such a relay has waited long enough to know more, as of a restore
 			cause = err.Error()
 		default:
-			cause = fmt.Sprintf("the hub at %s has ended, the link was cut, or this process stood still for too long", address.Redact(h.config.Hub))
+			cause = fmt.Sprintf("the hub at %s has ended, the link was cut, or this process was paused for too long", address.Redact(h.config.Hub))
 		}
 		p.Close()
 	}
@@ -450,7 +450,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	remote.config.WithoutHeap, remote.programHash = program.Version == versionWithoutHeap, program.Hash
 	if remote.direct.isWanted && program.Version != distgear.Version { // its members may have an agent of that release
 		remote.direct.isWanted = false
-		a.warnf("%s was built by distgear %s, which knows no direct runs, so all traffic passes through the hub", args[0], program.Version)
+		a.warnf("%s was built by distgear %s, which does not support direct runs, so all traffic passes through the hub", args[0], program.Version)
 	}
 	m, err := a.callMachines(ctx, hostFlags{}, remote)
 	if err != nil {

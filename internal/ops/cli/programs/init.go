@@ -87,7 +87,7 @@ func (f *initFlags) check(c *cobra.Command, parsed *goArgs) (err error) {
 		parsed.rest = []string{"."}
 	}
 	if i := slices.IndexFunc(parsed.rest, isNoPackage); i >= 0 && !f.run {
-		return usageErrorf(c, "%.100q is no package: give flags before the package, and the server's arguments only with -test or -run", parsed.rest[i])
+		return usageErrorf(c, "%.100q is not a package: give flags before the package, and the server's arguments only with -test or -run", parsed.rest[i])
 	}
 	return nil
 }
@@ -225,11 +225,11 @@ func (a *app) summarizePlan(plan *check.Plan, result proof, file string, onlyPri
 		return a.faultsFound("`distgear build` refuses these settings until you change the source, or take out the entries that are not safe")
 	}
 	if slices.ContainsFunc(left, check.Finding.IsFault) {
-		a.PrintNote("no setting mends the findings above: `distgear check` fails and `distgear build` warns until you change the source, or accept them")
+		a.PrintNote("no setting fixes the findings above: `distgear check` fails and `distgear build` warns until you change the source, or accept them")
 	}
 
 	if graver > 0 {
-		return a.faultsFound("faults that show while all copies live: %d", graver)
+		return a.faultsFound("problems that occur even without a failover: %d", graver)
 	}
 	return nil
 }
@@ -300,7 +300,7 @@ func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) stri
 
 	writeList(&text, "roots", "What the copies share, with all that it leads to.", plan.Roots)
 	writeList(&text, "shared", "Fields that each copy would otherwise have for itself.", plan.Shared)
-	writeList(&text, "own", "What each copy has for itself. It begins anew in a successor.", plan.Own)
+	writeList(&text, "own", "What each copy has for itself. It is reinitialized in a successor.", plan.Own)
 	writeList(&text, "settings", "Fields that follow the deployment, and are not stored.", plan.Settings)
 	writeInherited(&text, plan.Inherit)
 
@@ -404,10 +404,10 @@ func writeRemainders(text *strings.Builder, findings []check.Finding, dir string
 		return
 	}
 
-	text.WriteString("\n# What no setting mends:\n")
+	text.WriteString("\n# What no setting fixes:\n")
 	var entries []string
 	for _, f := range findings {
-		writeComment(text, "- ", fmt.Sprintf("%s:%d: %s. To mend it, %s.", shortPath(f.File, dir), f.Line, f.What, f.Do))
+		writeComment(text, "- ", fmt.Sprintf("%s:%d: %s. To fix it, %s.", shortPath(f.File, dir), f.Line, f.What, f.Do))
 		if entry := entryFor(f); f.IsFault() && !slices.Contains(entries, entry) {
 			entries = append(entries, entry)
 		}

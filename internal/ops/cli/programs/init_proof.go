@@ -118,7 +118,7 @@ func (p *prover) converge(ctx context.Context) (*check.Plan, proof, error) {
 
 		// If neither has worked, the cause lies elsewhere, and the full plan is the better start for the user.
 		if (isSettled || round == mostRounds) && result.failure != "" && p.isNarrow {
-			p.warnf("that has failed too: %s", result.failure)
+			p.warnf("that failed too: %s", result.failure)
 			return p.full, p.fullResult, nil
 		}
 		if isSettled {
@@ -170,7 +170,7 @@ func (p *prover) retreat(plan *check.Plan, result proof, private []check.Observa
 	case result.failure != "" && result.hasTests && !p.isNarrow:
 		p.isNarrow, p.planned, p.full, p.fullResult = true, nil, plan, result
 		p.full.Findings = addObservations(plan.Findings, private)
-		p.warnf("that has failed: %s; from here on, only what requests are seen to change is shared", result.failure)
+		p.warnf("that failed: %s; from here on, only what requests are seen to change is shared", result.failure)
 		return true
 	}
 	return false
@@ -307,7 +307,7 @@ func (p *prover) heed(warnings string, haveServed bool) {
 
 	// The source cannot show which parts of the server these arguments switch off.
 	if root := witness.UnmadeRoot(warnings); root != "" && !haveServed {
-		p.warnf("startup has not made %s, so that can be no root", root)
+		p.warnf("startup did not create %s, so it cannot be a root", root)
 		p.server.RuleOut(root)
 		p.planned = nil
 	}
@@ -356,7 +356,7 @@ func failureOf(s trial.Survey, result proof) string {
 	case s.Failure != nil:
 		return s.Failure.Error()
 	case result.hasTests && !s.HasClients:
-		return "no client has come; let the tests connect to $" + trial.EnvFront
+		return "no client connected; let the tests connect to $" + trial.EnvFront
 	case s.Exit != 0:
 		return fmt.Sprintf("the tests exit with code %d", s.Exit)
 	case slices.ContainsFunc(result.log.warnings, isLate):

@@ -29,7 +29,7 @@ func parseJobAddress(text string) (job jobAddress, err error) {
 		job.name = job.name[slash+1:]
 	}
 	if err != nil || jobs.CheckName(job.name) != nil {
-		return job, command.Errorf(command.Usage, "%.300q is no job: want HOST/NAME, as `distgear jobs` lists it", text)
+		return job, command.Errorf(command.Usage, "%.300q is not a job: want HOST/NAME, as `distgear jobs` lists it", text)
 	}
 	return job, nil
 }

@@ -59,9 +59,9 @@ func (a *app) followJob(ctx context.Context, job jobAddress, f *jobs.Follower) e
 
 	switch s, quoted := &f.Status, show.ShellQuote(job.String()); {
 	case err != nil && ctx.Err() != nil && s.ID != "" && !s.IsOver():
-		return command.Errorf(command.Unknown, "job %s goes on: `distgear attach %s` follows it, and `distgear jobs stop %[2]s` ends it", job, quoted)
+		return command.Errorf(command.Unknown, "job %s is still running: `distgear attach %s` follows it, and `distgear jobs stop %[2]s` ends it", job, quoted)
 	case err != nil && s.ID != "":
-		return command.Errorf(command.Unknown, "%w; `distgear jobs show %s` says how the job is", onHost(ctx, job.host, err), quoted)
+		return command.Errorf(command.Unknown, "%w; `distgear jobs show %s` shows the state of the job", onHost(ctx, job.host, err), quoted)
 	case err != nil:
 		return jobError(ctx, job.host, err)
 	case s.State == jobs.Unknown:

@@ -146,7 +146,7 @@ func parseVariables(flags []string) (env []string, err error) {
 	for _, flag := range flags {
 		names, _, hasValue := strings.Cut(flag, "=")
 		if strings.TrimSpace(names) == "" || hasValue && strings.ContainsAny(names, ", \t\r\n") {
-			return nil, fmt.Errorf("%.100q is no name of a variable: want NAME or NAME=VALUE", names)
+			return nil, fmt.Errorf("%.100q is not a variable name: want NAME or NAME=VALUE", names)
 		}
 		if hasValue {
 			env = append(env, flag)

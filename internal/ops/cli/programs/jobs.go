@@ -113,7 +113,7 @@ func (a *app) jobsFetchCmd() *cobra.Command {
 			return a.fetchResults(c.Context(), job, args[1:], cmp.Or(to, "."))
 		},
 	}
-	c.Flags().StringVar(&to, "to", "", "`folder` to copy into (default the working directory)")
+	c.Flags().StringVar(&to, "to", "", "`directory` to copy into (default the working directory)")
 	return c
 }
 
@@ -122,7 +122,7 @@ func (a *app) fetchResults(ctx context.Context, job jobAddress, paths []string, 
 	s, copied, err := a.jobHost(job.host).Fetch(ctx, job.name, paths, dir)
 	switch {
 	case errors.Is(err, filetree.ErrNewer):
-		return command.Errorf(command.Failed, "%w; `distgear jobs fetch --to` copies into another folder", err)
+		return command.Errorf(command.Failed, "%w; `distgear jobs fetch --to` copies into another directory", err)
 	case err != nil && s.State != "":
 		return command.Errorf(command.Failed, "not all files of job %s have reached this machine: %w", job, cmp.Or(context.Cause(ctx), err))
 	case err != nil:

@@ -152,7 +152,7 @@ func (m *machines) addTo(options *launch.Options, name string) error {
 	var ready int
 	if m.hosts != nil {
 		if ready, err = m.hosts.Send(program, name); errors.Is(err, sshhosts.ErrMissing) {
-			return command.Errorf(command.NeverRan, "%w; with -allow-missing the run goes on without", err)
+			return command.Errorf(command.NeverRan, "%w; with -allow-missing the run continues without unavailable hosts", err)
 		} else if err != nil {
 			return err
 		}

@@ -48,7 +48,7 @@ func (a *app) applySurvival(options *launch.Options, s *settings.Settings, built
 		return nil
 	}
 
-	line, err := options.Survive.Without("an earlier distgear has built the file; build it again")
+	line, err := options.Survive.Without("an earlier distgear built the file; build it again")
 	if err != nil {
 		return command.Errorf(command.NeverRan, "%w", err)
 	}

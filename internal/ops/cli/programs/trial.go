@@ -74,7 +74,7 @@ func (a *app) prepareTrial(c *cobra.Command, p *programCall) (config *trial.Conf
 	}
 	if given("seed") {
 		if config.Seed, err = strconv.ParseUint(strings.TrimSpace(flags.seed), 10, 64); err != nil {
-			return nil, usageErrorf(c, "-seed is %.40q: want a whole number from 0 on, such as 7", flags.seed)
+			return nil, usageErrorf(c, "-seed is %.40q: want a non-negative whole number, such as 7", flags.seed)
 		}
 	}
 	if given("timeout") {

@@ -59,7 +59,7 @@ func (a *app) workerCmd() *cobra.Command {
 	f.Var(&patterns, "run", "names of the program runs to accept, in which * matches any text (required)")
 	command.AddSettingFlags(f, &s, "hub", "cluster")
 	command.AddSettingFlag(f, &s, "name", "name of this worker", "the host name")
-	f.StringVar(&dir, "dir", "", "`folder` in which programs are kept and executed (default: programs in $DISTGEAR_CACHE, or in distgear of your cache folder)")
+	f.StringVar(&dir, "dir", "", "`directory` in which programs are cached and executed (default programs in $DISTGEAR_CACHE, or distgear/programs in the user's cache directory)")
 	return c
 }
 
@@ -71,7 +71,7 @@ func programsFolder(flag string) (string, error) {
 
 	dir, err := cacheFolder(ship.Folder)
 	if err != nil {
-		return "", command.Errorf(command.NeverRan, "%w: give a folder for programs with --dir", err)
+		return "", command.Errorf(command.NeverRan, "%w: give a directory for programs with --dir", err)
 	}
 	return dir, nil
 }

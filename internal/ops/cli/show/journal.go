@@ -72,7 +72,7 @@ func describeRunEntry(e *record.Entry, ink Ink) string {
 	case record.Owned:
 		return "owned by " + node
 	case record.OwnerGone:
-		return ink(withText("no more owned by "+node+" after "+strings.TrimSpace(formatElapsed(e.Began, e.At, e.At))), "retrying")
+		return ink(withText("no longer owned by "+node+" after "+strings.TrimSpace(formatElapsed(e.Began, e.At, e.At))), "retrying")
 	case record.Planned:
 		return ink("plan "+e.Plan, "heading")
 	case record.PlanCancel:
@@ -80,7 +80,7 @@ func describeRunEntry(e *record.Entry, ink Ink) string {
 	case record.Unwound:
 		return "plan " + e.Plan + " is to be undone"
 	case record.Adopted:
-		return "plan " + e.Plan + " goes on in another shape: an operator adopted it"
+		return "plan " + e.Plan + " continues in a different shape: an operator adopted it"
 	case record.Valued:
 		switch signal, isSignal := strings.CutPrefix(e.Name, "gave up on signal "); {
 		case isSignal:
@@ -141,7 +141,7 @@ func describeStepEntry(e *record.Entry, ink Ink) string {
 	case record.Resolved:
 		b.WriteString("an operator decided: " + string(e.How))
 	case record.BeginStuck:
-		b.WriteString(ink("stuck: tried slowly unless the failure is permanent; a person may decide", "stuck"))
+		b.WriteString(ink("stuck: retried with backoff unless the failure is permanent; an operator may decide", "stuck"))
 	case record.Omitted:
 		return ink("omitted: "+OneLine(e.Text), "dim")
 	default:

@@ -47,8 +47,8 @@ func TestTimeline(t *testing.T) {
    0.030 s  stopped waiting for the signal paid: context deadline exceeded
    0.030 s  stopped waiting for a raise
    0.031 s  took the signal approve pay: approved by anna
-   1.500 s  no more owned by m1 after 1.5 s: lost
-   1.501 s  no more owned by a node that is gone after 1 ms
+   1.500 s  no longer owned by m1 after 1.5 s: lost
+   1.501 s  no longer owned by a node that is gone after 1 ms
       1m1s    ↺ a     → w2
       1m2s    ↺ a     - never ran  (nobody handles it)
       1m2s    ↺ a     an operator decided: skip  (we keep it)
