@@ -92,7 +92,7 @@ var Groups = []Group{
 		},
 		{
 			Key: "credentials", Variable: "DISTGEAR_CREDENTIALS", Field: "Credentials",
-			value: verbatim.in(func(s *Settings) *string { return &s.Credentials }),
+			value: verbatim.orSequence().in(func(s *Settings) *string { return &s.Credentials }),
 			Help:  "comma-separated credential files for [your own NATS servers](docs/reference/hubs.md#your-own-nats-servers)",
 		},
 		{
