@@ -204,7 +204,7 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 		return nil, ErrLeft
 	}
 	if !n.placement.Known(e.Name) {
-		return nil, fmt.Errorf("%w: nobody handles %q", ErrNoNode, e.Name)
+		return nil, fmt.Errorf("%w: no node handles %q", ErrNoNode, e.Name)
 	}
 	if n.api.ShortLived {
 		return nil, fmt.Errorf("%w: %s is not durable, so its delayed run would be lost when this command ends", ErrInvalid, e.Name)

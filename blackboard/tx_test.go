@@ -129,7 +129,7 @@ func TestUpdate_BadInputChangesNothing(t *testing.T) {
 			"unsupported type":            func(tx *Tx) { Level[func()]("f").Post(tx, Hypothesis[func()]{}) },
 			"bytes: at most 16384":        func(tx *Tx) { Level[string]("s").Post(tx, Hypothesis[string]{Value: large.Value + large.Value}) },
 			"weight of 0 or more":         func(tx *Tx) { Strategies.Post(tx, Hypothesis[Strategy]{Value: Strategy{Weight: -1}}) },
-			"is no string":                func(tx *Tx) { _, _, _ = Level[string](inputs).Get(tx, first) },
+			"is not a string":             func(tx *Tx) { _, _, _ = Level[string](inputs).Get(tx, first) },
 			"is not a Where with":         finding(Where(func(Hypothesis[string]) bool { return true })),
 			"filter for level":            finding(Filter{}),
 			"WithKey twice":               finding(WithKey("a"), WithKey("b")),

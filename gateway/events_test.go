@@ -241,8 +241,8 @@ func TestLegacy(t *testing.T) {
 		}
 	}
 	for body, want := range map[string]string{
-		"": "no JSON", "{": "no JSON", "nope": "no JSON", `{"event":"e"} {}`: "no JSON", "\xff": "UTF-8",
-		"null": "no object", "[]": "no object", "1": "no object", `"event"`: "no object", `[{"event":"e"}]`: "no object",
+		"": "not JSON", "{": "not JSON", "nope": "not JSON", `{"event":"e"} {}`: "not JSON", "\xff": "UTF-8",
+		"null": "not an object", "[]": "not an object", "1": "not an object", `"event"`: "not an object", `[{"event":"e"}]`: "not an object",
 		"{}": "name of an event", `{"event":1}`: "name of an event", `{"event":""}`: "name of an event", `{"event":null}`: "name of an event", `{"EVENT":"e"}`: "name of an event",
 		`{"event":"nobody"}`: "no node", strings.Repeat(" ", 201): "larger than 200",
 	} {

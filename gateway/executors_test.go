@@ -76,9 +76,9 @@ func TestTasks_Requests(t *testing.T) {
 	for _, c := range []struct{ request, body, detail string }{
 		{"GET /v1/executors/x/tasks?state=lost", "", `not among`}, {"GET /v1/executors/x/tasks?limit=0", "", "limit"}, {"GET /v1/executors/x/tasks?stat=ok", "", "unknown query"},
 		{"GET /v1/executors/x/tasks/t?a=1", "", "unknown query"}, {"POST /v1/executors/x/tasks/t/cancel", `{"reason":"a"}`, "unknown member"},
-		{"POST /v1/executors/x/tasks/t/park", "", "reason"}, {"POST /v1/executors/x/tasks/t/park", `{"reason":1}`, "reason"}, {"POST /v1/executors/x/tasks/t/park", `[]`, "no object"},
-		{"POST /v1/executors/x/pause", "{", "no JSON"}, {"POST /v1/executors/x/resume?x", "", "unknown query"},
-		{"POST /v1/executors/x/tasks", "", "no JSON"}, {"POST /v1/executors/x/tasks", "null", "no object"}, {"POST /v1/executors/x/tasks", `{"input":1}`, "action"},
+		{"POST /v1/executors/x/tasks/t/park", "", "reason"}, {"POST /v1/executors/x/tasks/t/park", `{"reason":1}`, "reason"}, {"POST /v1/executors/x/tasks/t/park", `[]`, "not an object"},
+		{"POST /v1/executors/x/pause", "{", "not JSON"}, {"POST /v1/executors/x/resume?x", "", "unknown query"},
+		{"POST /v1/executors/x/tasks", "", "not JSON"}, {"POST /v1/executors/x/tasks", "null", "not an object"}, {"POST /v1/executors/x/tasks", `{"input":1}`, "action"},
 		{"POST /v1/executors/x/tasks", `{"action":"a","Retries":1}`, `"Retries"`}, {"POST /v1/executors/x/tasks", `{"action":"a","retries":-1}`, "retries"},
 		{"POST /v1/executors/x/tasks", `{"action":"a","backoff":{"frist":"1s"}}`, "frist"}, {"POST /v1/executors/x/tasks", `{"action":"a","backoff":{"total":"soon"}}`, "duration"},
 		{"POST /v1/executors/x/tasks", `{"action":"a","timeout":"soon"}`, "duration"}, {"POST /v1/executors/x/tasks", `{"action":"a","timeout":5}`, "duration"},

@@ -55,11 +55,11 @@ func (as *accounts) enter(c client, size int64) (*account, *problem) {
 	a := as.current(c, time.Now())
 	switch {
 	case a.requests >= a.limits.Requests:
-		return nil, a.overLimit(a.limits.Requests, "concurrent requests")
+		return nil, a.overLimit(a.limits.Requests, "requests at a time")
 	case a.recentRequests+1 > float64(a.limits.Rate):
 		return nil, a.overLimit(a.limits.Rate, "requests per second")
 	case a.bodies+size > maxBodies:
-		return nil, a.overLimit(maxBodies, "bytes in concurrent requests")
+		return nil, a.overLimit(maxBodies, "bytes in requests at a time")
 	}
 
 	a.recentRequests++

@@ -202,7 +202,7 @@ func decodeObject(body []byte, shape string, fields map[string]any) *problem {
 
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(body, &object); err != nil || object == nil {
-		return badRequest("the body is no object " + shape)
+		return badRequest("the body is not an object " + shape)
 	}
 
 	for name, v := range object {

@@ -50,7 +50,7 @@ func (h *handler) readEdit(w http.ResponseWriter, r *http.Request, verb string) 
 	switch q.Edit.Value, q.Edit.If = value, condition; {
 	case p != nil:
 	case q.Path == "" || verb == status.SetValue && len(value) == 0:
-		p = badRequest("the body is no object " + shape)
+		p = badRequest("the body is not an object " + shape)
 	case max(len(value), len(condition)) > status.LongestEditValue:
 		p = badRequest(fmt.Sprintf("the value has more than %d KiB; set it in parts", status.LongestEditValue>>10))
 	}

@@ -45,7 +45,7 @@ func ExampleJournal_Check() {
 	fmt.Println("version 2:", j.Check(ctx, v2))
 	// Output:
 	// version 1: <nil>
-	// version 2: run p-7 cannot go on: plan "parcel" has another shape than the journal of run p-7 says: run the version that made it, or adopt the new shape, or fork (if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand):
+	// version 2: run p-7 cannot resume: plan "parcel" has another shape than the journal of run p-7 says: run the version that made it, or adopt the new shape, or fork (if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand):
 	//   step weigh (ok): came after nothing, now send
 	//   step send (ok): came after weigh, now nothing
 }
