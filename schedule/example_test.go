@@ -3,37 +3,65 @@ package schedule_test
 import (
 	"context"
 	"fmt"
+	"log"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/schedule"
 )
 
-func ExampleEvery() {
+func ExampleEveryWith() {
 	ctx := context.Background()
-	backup := &distgear.Event[string, string]{Name: "backup", Durable: true, On: func(_ context.Context, _ *distgear.Run, what string) (string, error) {
-		return what + " is saved", nil
-	}}
-	n, err := distgear.Join(ctx, distgear.Config{}) // alone; Config{Hub: …} makes it one of many
+	backup := &distgear.Event[string, string]{
+		Name:    "backup",
+		Durable: true,
+		On:      func(_ context.Context, _ *distgear.Run, what string) (string, error) { return "saved " + what, nil },
+	}
+	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{backup}})
 	if err != nil {
-		fmt.Println(err)
-		return
+		log.Fatal(err)
 	}
-	defer func() { _ = n.Leave(ctx) }()
-	if err := n.Handle(backup); err != nil {
-		fmt.Println(err)
-		return
+	defer n.Leave(ctx)
+
+	cfg := schedule.Config{Overlap: schedule.Skip}
+	if err := schedule.EveryWith(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", backup, "all", cfg); err != nil {
+		log.Fatal(err)
 	}
-	err = schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", backup, "all", schedule.LeaveOut)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+
 	all, err := schedule.List(ctx, n)
-	for _, s := range all {
-		fmt.Println(s.Name, s.Event, s.When, s.Missed, s.Next.IsZero())
+	if err != nil {
+		log.Fatal(err)
 	}
-	fmt.Println(err)
-	// Output:
-	// nightly backup TZ=Europe/Vienna 0 3 * * * none false
-	// <nil>
+	for _, s := range all {
+		fmt.Printf("%s raises %s at %q, overlap %s\n", s.Name, s.Event, s.When, s.Overlap)
+	}
+	// Output: nightly raises backup at "TZ=Europe/Vienna 0 3 * * *", overlap skip
+}
+
+// Run raises an extra run without waiting for the next due time.
+func ExampleRun() {
+	ctx := context.Background()
+	backup := &distgear.Event[string, string]{
+		Name:    "backup",
+		Durable: true,
+		On:      func(_ context.Context, _ *distgear.Run, what string) (string, error) { return "saved " + what, nil },
+	}
+	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{backup}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Leave(ctx)
+	if err := schedule.EveryWith(ctx, n, "weekly", "@weekly", backup, "all", schedule.Config{}); err != nil {
+		log.Fatal(err)
+	}
+
+	id, err := schedule.Run(ctx, n, "weekly")
+	if err != nil {
+		log.Fatal(err)
+	}
+	run, err := backup.Find(ctx, n, id)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(run.Wait(ctx))
+	// Output: saved all <nil>
 }

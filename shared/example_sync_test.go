@@ -21,6 +21,41 @@ func nodeAlone() (ctx context.Context, n *distgear.Node, leave func()) {
 	return ctx, n, func() { _ = n.Leave(ctx) }
 }
 
+func ExampleNewMutex() {
+	ctx, n, leave := nodeAlone()
+	defer leave()
+	deploys := shared.NewMutex(n, "deploys")
+
+	// The context of the function ends if the lock is lost.
+	err := deploys.Do(ctx, func(context.Context, shared.Token) error {
+		// Another caller, on any node, finds the mutex locked.
+		_, locked, err := deploys.TryLock(ctx)
+		fmt.Println("a second deploy may start:", locked)
+		return err
+	})
+	fmt.Println(err)
+	// Output:
+	// a second deploy may start: false
+	// <nil>
+}
+
+func ExampleNewRWMutex() {
+	ctx, n, leave := nodeAlone()
+	defer leave()
+	schema := shared.NewRWMutex(n, "schema")
+
+	reader, err := schema.RLock(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, locked, err := schema.TryLock(ctx)
+	fmt.Println("a writer may enter during the read:", locked, err)
+	fmt.Println(reader.Unlock())
+	// Output:
+	// a writer may enter during the read: false <nil>
+	// <nil>
+}
+
 func ExampleNewCounter() {
 	ctx, n, leave := nodeAlone()
 	defer leave()
