@@ -179,7 +179,7 @@ func (f *forwarder) withoutFailed(ctx context.Context, batch []entry, c *outcome
 			targetOf = func(e entry) string { return e.target() + "/" + asText(e.work.Spec.ID) }
 		}
 
-		f.postpone(targetOf(failed), fmt.Errorf("%w: the hub, the executor or the run has no space for %s", distgear.ErrOverloaded, failed.work))
+		f.postpone(targetOf(failed), fmt.Errorf("%w: the hub, the executor or the run has no capacity for %s", distgear.ErrOverloaded, failed.work))
 		rest := slices.DeleteFunc(batch[at:], func(e entry) bool { return targetOf(e) == targetOf(failed) })
 		return batch[:at+len(rest)], nil
 	case proto.Conflicting:

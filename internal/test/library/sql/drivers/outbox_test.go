@@ -338,7 +338,7 @@ func TestOutbox_FullExecutor(t *testing.T) {
 		s.submit(t, d, box, n, "behind")
 
 		s.await(t, "behind")
-		awaitStatus(t, box, "rows wait for room", func(s outbox.Status) bool { return s.Waiting == 550 && strings.Contains(s.Problem, "no space") })
+		awaitStatus(t, box, "rows wait for room", func(s outbox.Status) bool { return s.Waiting == 550 && strings.Contains(s.Problem, "no capacity") })
 		check(t, small.Resume(ctx))
 		awaitStatus(t, box, "all is well", func(s outbox.Status) bool { return s == outbox.Status{} })
 		testkit.Eventually(t, "all are shipped", func() bool { return len(s.counts()) == len(orders) })
