@@ -16,7 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
-// The times of Leave. docs/reference/hubs.md states them.
+// The times of Leave. docs/reference/hubs/leaving.md states them.
 const (
 	// stopTimeout is how long Leave waits for a function whose context has ended, and for the hub's last answers.
 	stopTimeout = 5 * time.Second
@@ -32,7 +32,7 @@ const (
 // its session with the hub. So no lock has two holders, and no item of a queue or a space is lost.
 //
 // Leave may take a few seconds longer than ctx allows. A function that ignores its context cannot
-// delay it indefinitely: docs/reference/hubs.md has the steps and their times. The error says what was
+// delay it indefinitely: docs/reference/hubs/leaving.md has the steps and their times. The error says what was
 // abandoned. What such a function holds stays taken until the session has expired, as after a kill.
 // That includes a function that has itself called Leave.
 //

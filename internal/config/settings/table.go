@@ -93,7 +93,7 @@ var Groups = []Group{
 		{
 			Key: "credentials", Variable: "DISTGEAR_CREDENTIALS", Field: "Credentials",
 			value: verbatim.orSequence().in(func(s *Settings) *string { return &s.Credentials }),
-			Help:  "comma-separated credential files for [your own NATS servers](docs/reference/hubs.md#your-own-nats-servers)",
+			Help:  "comma-separated credential files for [your own NATS servers](docs/reference/hubs/external-nats.md)",
 		},
 		{
 			Key: "encryption_keys", Variable: "DISTGEAR_ENCRYPTION_KEYS", Field: "EncryptionKeys",
@@ -109,7 +109,7 @@ var Groups = []Group{
 		{
 			Key: "no_direct", Variable: "DISTGEAR_NO_DIRECT", Field: "NoDirect",
 			value: boolean.in(func(s *Settings) *bool { return &s.NoDirect }),
-			Help:  "open no port for [direct connections](docs/reference/hubs.md#direct-connections), and send all traffic through the hub",
+			Help:  "open no port for [direct connections](docs/reference/hubs/connections.md#direct-connections), and send all traffic through the hub",
 		},
 	}},
 
@@ -148,7 +148,7 @@ var Groups = []Group{
 		{
 			Key: "memory_budget", Variable: "DISTGEAR_MEMORY_BUDGET", Flag: "memory-budget", Field: "MemoryBudget",
 			value:   size.in(func(s *Settings) *int64 { return &s.MemoryBudget }),
-			Help:    "memory for [maps](docs/reference/hubs.md#maps-on-disk), queues and [waiting work](docs/reference/hubs.md#waiting-work-on-disk); the rest is on disk",
+			Help:    "memory for [maps](docs/reference/hubs/storage.md#maps-on-disk), queues and [waiting work](docs/reference/hubs/storage.md#waiting-work-on-disk); the rest is on disk",
 			Default: "a sixteenth of the memory",
 		},
 		{
@@ -159,13 +159,13 @@ var Groups = []Group{
 		{
 			Key: "program_memory", Variable: "DISTGEAR_PROGRAM_MEMORY", Flag: "program-memory", Field: "ProgramMemory",
 			value:   size.in(func(s *Settings) *int64 { return &s.ProgramMemory }),
-			Help:    "memory for the [heaps of unchanged programs](docs/reference/hubs.md#heaps-of-programs); the rest is on disk",
+			Help:    "memory for the [heaps of unchanged programs](docs/reference/hubs/storage.md#heaps-of-programs); the rest is on disk",
 			Default: "a quarter of the memory",
 		},
 		{
 			Key: "retain_bytes", Variable: "DISTGEAR_RETAIN_BYTES", Flag: "retain-bytes", FlagAlias: "retain-size", Field: "RetainBytes",
 			value:   size.in(func(s *Settings) *int64 { return &s.RetainBytes }),
-			Help:    "space for [ended durable runs and tasks](docs/reference/hubs.md#ended-runs-and-tasks), after compression; when it is full, new ones are refused",
+			Help:    "space for [ended durable runs and tasks](docs/reference/hubs/storage.md#ended-runs-and-tasks), after compression; when it is full, new ones are refused",
 			Default: "a third of the free disk space, which is also the maximum; without `dir`, a sixteenth of the memory",
 		},
 		{
@@ -187,7 +187,7 @@ var Groups = []Group{
 		},
 		{
 			Variable: "DISTGEAR_JOBS",
-			Help:     "directory in which a host keeps its [jobs](docs/reference/processes.md#jobs)",
+			Help:     "directory in which a host keeps its [jobs](docs/reference/programs/jobs.md)",
 			Default:  "`distgear/jobs` in `XDG_STATE_HOME` or `~/.local/state`",
 			Notes:    "Set it on the host, or for all commands on your own machine.",
 		},
@@ -197,7 +197,7 @@ var Groups = []Group{
 		},
 		{
 			Variable: "DISTGEAR_UNVERIFIED_GO",
-			Help:     "build with [a release or setting of Go](docs/reference/differences.md#building) that DistGear has not been verified with",
+			Help:     "build with [a release or setting of Go](docs/reference/programs/building.md#refused-builds) that DistGear has not been verified with",
 		},
 	}},
 
@@ -286,13 +286,13 @@ var Groups = []Group{
 		{
 			Key: "grace", Variable: "DISTGEAR_GRACE", AlsoCopies: true,
 			value:   grace.in(func(s *Settings) *time.Duration { return &s.Grace }),
-			Help:    "how long a member waits [after SIGTERM](docs/reference/processes.md#a-member-that-is-asked-to-leave) for its goroutines to reach checkpoints; `0` does not wait",
+			Help:    "how long a member waits [after SIGTERM](docs/reference/programs/survival.md#a-member-that-is-asked-to-leave) for its goroutines to reach checkpoints; `0` does not wait",
 			Default: "`25s`",
 		},
 		{
 			Key: "losses", Variable: "DISTGEAR_LOSSES",
 			value: losses.in(func(s *Settings) *int { return &s.Losses }),
-			Help:  "how many members a goroutine or command may [lose at the same point](docs/reference/differences.md#repeated-losses) before it resumes at home; at least 1",
+			Help:  "how many members a goroutine or command may [lose at the same point](docs/reference/programs/survival.md#repeated-losses) before it resumes at home; at least 1",
 			Notes: "It also limits the retries after running out of memory.", Default: "`3`",
 		},
 	}},
@@ -301,7 +301,7 @@ var Groups = []Group{
 		{
 			Key: "local", Variable: "DISTGEAR_LOCAL", Flag: "local",
 			value: directories.in(func(s *Settings) *[]string { return &s.Local }),
-			Help:  "directories that are local to each machine; all other paths refer to [home's files](docs/reference/differences.md#files)",
+			Help:  "directories that are local to each machine; all other paths refer to [home's files](docs/reference/programs/files.md)",
 		},
 		{
 			Key: "common", Variable: "DISTGEAR_COMMON", Flag: "common",
@@ -316,7 +316,7 @@ var Groups = []Group{
 		{
 			Key: "c_anywhere", KeyAlias: "c-anywhere", Variable: "DISTGEAR_C_ANYWHERE", Flag: "c-anywhere",
 			value: cgoPackages.in(func(s *Settings) *[]string { return &s.Machines.CAnywhere }),
-			Help:  "packages whose C code is stateless and may [run in any process](docs/reference/cgo.md#c-in-members)",
+			Help:  "packages whose C code is stateless and may [run in any process](docs/reference/programs/cgo.md#c-in-members)",
 			Notes: "An entry is an import path or its suffix, a pattern such as `example.com/codec/...`, or `main`.",
 		},
 	}},
@@ -354,12 +354,12 @@ var Groups = []Group{
 		},
 		{
 			Key: "settings", value: names.in(func(s *Settings) *[]string { return &s.Copies.Settings }),
-			Help:  "fields, roots and variables that [follow the deployment](docs/reference/differences.md#settings)",
+			Help:  "fields, roots and variables that [follow the deployment](docs/reference/copies/settings.md)",
 			Notes: "Each copy keeps its startup value, unless that was generated at random.",
 		},
 		{
 			Key: "join", value: trimmed.in(func(s *Settings) *string { return &s.Copies.Join }),
-			Help: "function or line [at which a copy joins](docs/reference/differences.md#joining) the others, or `after` and a function",
+			Help: "function or line [at which a copy joins](docs/reference/copies/joining.md) the others, or `after` and a function",
 		},
 		{
 			Key: "active", value: active.in(func(s *Settings) *string { return &s.Copies.Active }),
@@ -367,7 +367,7 @@ var Groups = []Group{
 		},
 		{
 			Key: "shutdown", value: oneOf("own", "shared").in(func(s *Settings) *string { return &s.Copies.Shutdown }),
-			Help:  "`own` keeps [a copy's shutdown](docs/servers/active.md#a-shutdown-stays-in-its-copy) from changing the state, within its `grace`",
+			Help:  "`own` keeps [a copy's shutdown](docs/reference/copies/shutdown.md) from changing the state, within its `grace`",
 			Notes: "The default is `own` with one active copy, and otherwise `shared`.",
 		},
 		{
@@ -380,7 +380,7 @@ var Groups = []Group{
 		},
 		{
 			Key: "statistics", value: storedNames.in(func(s *Settings) *[]string { return &s.Copies.Statistics }),
-			Help:  "fields, struct types and roots whose counters are [stored late](docs/reference/differences.md#statistics)",
+			Help:  "fields, struct types and roots whose counters are [stored late](docs/reference/copies/statistics.md)",
 			Notes: "`init` lists none, and `init -force` keeps the key.",
 		},
 		{
@@ -389,7 +389,7 @@ var Groups = []Group{
 		},
 		{
 			Key: "hidden", value: storedNames.in(func(s *Settings) *[]string { return &s.Copies.Hidden }),
-			Help: "fields, types and roots that [no view shows](docs/reference/stored-types.md#hidden-values)",
+			Help: "fields, types and roots that [no view shows](docs/reference/copies/secrets.md#what-is-hidden)",
 		},
 		{
 			Key: "shown", value: storedNames.in(func(s *Settings) *[]string { return &s.Copies.Shown }),

@@ -18,8 +18,10 @@ var (
 	testName = regexp.MustCompile(`\b((?:Test|Fuzz|Example)[A-Z_]\w*)(/[\w/-]+)?`)
 )
 
-// TestGuarantees: each promise of docs/reference/guarantees.md (a list item or a row of a table) has a comment
-// that names the tests that hold it, and those tests exist.
+// guaranteesHeading is the section of a reference page whose list items and table rows are promises.
+const guaranteesHeading = "Guarantees"
+
+// TestGuarantees: each promise in the reference has a comment that names the tests that hold it, and those tests exist.
 func TestGuarantees(t *testing.T) {
 	tests := map[string]*file{}
 	load(t).each(func(_ string, f *file) {
@@ -31,46 +33,39 @@ func TestGuarantees(t *testing.T) {
 		}
 	})
 
-	page := readGuarantees(t)
-	for _, n := range testName.FindAllStringSubmatch(page, -1) {
-		f := tests[n[1]]
-		if f == nil {
-			t.Errorf("there is no test %s", n[1])
-			continue
-		}
-		// The name of a sub-test is a string somewhere in the file of its test, with spaces where `go test` prints _.
-		if sub := strings.TrimPrefix(n[2], "/"); sub != "" && !strings.Contains(strings.ReplaceAll(string(f.src), " ", "_"), strings.ReplaceAll(sub, " ", "_")) {
-			t.Errorf("%s has no sub-test %q (looked for in %s)", n[1], sub, f.path)
-		}
-	}
-
 	found := 0
-	for heading, text := range sections(page) {
-		if heading == unpromisedHeading {
-			continue
+	for _, path := range pagesBelow(t, "docs/reference") {
+		page := readText(t, path)
+		for _, n := range testName.FindAllStringSubmatch(strings.Join(pageComment.FindAllString(page, -1), ""), -1) {
+			f := tests[n[1]]
+			if f == nil {
+				t.Errorf("%s: there is no test %s", path, n[1])
+				continue
+			}
+			// The name of a sub-test is a string somewhere in the file of its test, with spaces where `go test` prints _.
+			if sub := strings.TrimPrefix(n[2], "/"); sub != "" && !strings.Contains(strings.ReplaceAll(string(f.src), " ", "_"), strings.ReplaceAll(sub, " ", "_")) {
+				t.Errorf("%s: %s has no sub-test %q (looked for in %s)", path, n[1], sub, f.path)
+			}
 		}
-		for _, p := range promises(text) {
+
+		for _, p := range promises(sections(page)[guaranteesHeading]) {
 			found++
 			if !slices.ContainsFunc(pageComment.FindAllString(p, -1), testName.MatchString) {
-				t.Errorf("no comment names a test in: %s", p)
+				t.Errorf("%s: no comment names a test in: %s", path, p)
 			}
 		}
 	}
 	if found < 200 {
-		t.Errorf("only %d promises were found: does the test still fit the page?", found)
+		t.Errorf("only %d promises were found: does the test still fit the pages?", found)
 	}
 }
 
-// unpromisedHeading is the section of docs/reference/guarantees.md whose items are no promises that a test holds.
-const unpromisedHeading = "What is not promised"
-
-func readGuarantees(t *testing.T) string {
+// pagesBelow returns the paths of the pages in a directory of the repository, at any depth.
+func pagesBelow(t *testing.T, dir string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "docs", "reference", "guarantees.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return slices.DeleteFunc(textFiles(t), func(path string) bool {
+		return !strings.HasPrefix(path, dir+"/") || !strings.HasSuffix(path, ".md")
+	})
 }
 
 // sections returns the text below each heading of the second level.
@@ -161,24 +156,16 @@ var excerpt = regexp.MustCompile("(?s)<!-- ([^ \n]+\\.go) -->\n```go\n(.*?)\n```
 
 // TestExcerpts: code that a page has from a program is in that program, line for line; … stands for what is left out.
 func TestExcerpts(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join(root, "docs", "*", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range append(pages, filepath.Join(root, "README.md")) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range excerpt.FindAllStringSubmatch(string(text), -1) {
+	for _, page := range append(pagesBelow(t, "docs"), "README.md") {
+		for _, m := range excerpt.FindAllStringSubmatch(readText(t, page), -1) {
 			program, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(m[1])))
 			if err != nil {
-				t.Errorf("%s: %v", filepath.Base(page), err)
+				t.Errorf("%s: %v", page, err)
 				continue
 			}
 			for part := range strings.SplitSeq(unindented(m[2]), "\n…") {
 				if !strings.Contains(unindented(string(program)), strings.TrimSpace(part)) {
-					t.Errorf("%s has what %s has not:\n%s", filepath.Base(page), m[1], part)
+					t.Errorf("%s has what %s has not:\n%s", page, m[1], part)
 				}
 			}
 		}

@@ -3,16 +3,20 @@ package deps
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// pagesOfMessages quote the product's messages in double quotes, so that a user who searches for one finds its remedy.
-var pagesOfMessages = []string{
-	"docs/reference/differences.md",
-	"docs/reference/findings.md",
-	"docs/reference/processes.md",
-	"docs/reference/stored-types.md",
+// pagesOfMessages returns the pages that quote the product's messages in double quotes, so that a user
+// who searches for a message finds its remedy.
+func pagesOfMessages(t *testing.T) []string {
+	t.Helper()
+	return slices.Concat(
+		[]string{"docs/reference/findings.md", "docs/reference/stored-types.md"},
+		pagesBelow(t, "docs/reference/programs"),
+		pagesBelow(t, "docs/reference/copies"),
+	)
 }
 
 var quotation = regexp.MustCompile(`"([^"\n]+)"`)
@@ -22,7 +26,7 @@ func TestQuotedMessages(t *testing.T) {
 	source := productSource(t)
 
 	found := 0
-	for _, page := range pagesOfMessages {
+	for _, page := range pagesOfMessages(t) {
 		prose := inlineCode.ReplaceAllString(fencedCode.ReplaceAllString(readText(t, page), ""), "")
 		for _, quoted := range quotation.FindAllStringSubmatch(prose, -1) {
 			found++
