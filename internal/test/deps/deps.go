@@ -1,7 +1,7 @@
 // Package deps tests the repository's imports, exported API and documentation.
 //
 // Its tests check the import policy, the exported names in api.txt, the tests that
-// docs/reference/guarantees.md cites, the constants behind docs/reference/limits.md, and that
+// the guarantees in docs/reference cite, the constants behind docs/reference/limits.md, and that
 // docs/adr/dependencies.md gives a reason for each dependency.
 //
 //	go test ./internal/test/deps                                   compares

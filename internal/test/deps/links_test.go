@@ -31,23 +31,51 @@ func TestLinks(t *testing.T) {
 			continue
 		}
 
-		prose := inlineCode.ReplaceAllString(fencedCode.ReplaceAllString(readText(t, page), ""), "")
-		for _, link := range pageLink.FindAllStringSubmatch(prose, -1) {
-			if strings.Contains(link[1], "://") {
-				continue
-			}
+		for _, link := range linksOf(t, page) {
 			found++
-
-			file, anchor, _ := strings.Cut(link[1], "#")
-			target := page
-			if file != "" {
-				target = path.Join(path.Dir(page), file)
-			}
-			anchors.checkTarget(t, page, target, anchor)
+			anchors.checkTarget(t, page, link.target, link.anchor)
 		}
 	}
 	if found < 200 {
 		t.Errorf("only %d links were found: does the pattern still fit the pages?", found)
+	}
+}
+
+// TestIndex: a reader who starts at the index can reach every page of the manual.
+func TestIndex(t *testing.T) {
+	const index = "docs/README.md"
+	pages := pagesBelow(t, "docs")
+
+	reached := map[string]bool{index: true}
+	for queue := []string{index}; len(queue) > 0; queue = queue[1:] {
+		for _, link := range linksOf(t, queue[0]) {
+			if !reached[link.target] && slices.Contains(pages, link.target) {
+				reached[link.target] = true
+				queue = append(queue, link.target)
+			}
+		}
+	}
+
+	for _, page := range pages {
+		if !reached[page] && !slices.Contains(pointerPages, page) {
+			t.Errorf("no links lead from %s to %s", index, page)
+		}
+	}
+}
+
+// TestDecisions: the list of decisions has every record, under the record's own title.
+func TestDecisions(t *testing.T) {
+	const list = "docs/internals/decisions.md"
+	text := readText(t, list)
+	for _, record := range pagesBelow(t, "docs/adr") {
+		title := heading.FindStringSubmatch(readText(t, record))
+		if title == nil {
+			t.Errorf("%s has no title", record)
+			continue
+		}
+		if item := "- [" + title[1] + "](../adr/" + path.Base(record) + ")\n"; !strings.Contains(text, item) {
+			t.Errorf("%s lacks the line: %s", list, item)
+		}
 	}
 }
 
@@ -64,6 +92,28 @@ func TestMentionedPages(t *testing.T) {
 			anchors.checkTarget(t, file, page, anchor)
 		}
 	}
+}
+
+// A localLink leads to a file of the repository, by its path from the root, and perhaps to a heading in it.
+type localLink struct{ target, anchor string }
+
+// linksOf returns the links of a page that stay within the repository.
+func linksOf(t *testing.T, page string) (links []localLink) {
+	t.Helper()
+	prose := inlineCode.ReplaceAllString(fencedCode.ReplaceAllString(readText(t, page), ""), "")
+	for _, link := range pageLink.FindAllStringSubmatch(prose, -1) {
+		if strings.Contains(link[1], "://") {
+			continue
+		}
+
+		file, anchor, _ := strings.Cut(link[1], "#")
+		target := page
+		if file != "" {
+			target = path.Join(path.Dir(page), file)
+		}
+		links = append(links, localLink{target, anchor})
+	}
+	return links
 }
 
 // anchorsByPage has the anchors of the pages that have been read so far.
