@@ -141,18 +141,23 @@ func TestFirst_InARunThatIsNotDurable(t *testing.T) {
 
 func TestFirst_AnOfferBeforeTheEnd(t *testing.T) {
 	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
-		offer, closes := "none", r.Now().Add(time.Hour)
+		var offer *distgear.Message
+		closes := r.Now().Add(time.Hour)
 		won, err := r.First(ctx,
-			func(ctx context.Context) error { return r.Signal(ctx, "offer", &offer) },
+			func(ctx context.Context) (err error) { offer, err = r.Receive(ctx, "offer"); return err },
 			func(ctx context.Context) error { return r.SleepUntil(ctx, closes) },
 		)
-		return fmt.Sprint(won, " ", offer), err
+		price := "none"
+		if err == nil && won == 0 {
+			err = offer.Decode(&price)
+		}
+		return fmt.Sprint(won, " ", price), err
 	})
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		sold, unsold := must.Raise(t, n, e, ""), must.Raise(t, n, e, "")
 		time.Sleep(time.Minute)
-		must.OK(t, n.SignalRun(t.Context(), sold.ID(), "offer", "ten"))
+		must.OK(t, n.TellRun(t.Context(), sold.ID(), distgear.Signal{Name: "offer", Value: "ten"}))
 		wantResult(t, sold, "0 ten")
 		wantResult(t, unsold, "1 none")
 	}, e)
