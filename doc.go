@@ -75,8 +75,8 @@
 //
 // A command runs at most once per attempt, and two attempts of a step never run concurrently. When a
 // plan with [Plan.Rollback] fails, every step that took effect, or may have, is undone in reverse
-// dependency order. docs/reference/guarantees.md lists all guarantees and their tests. Comments refer
-// to the guarantees by number, such as S9.
+// dependency order. docs/reference/library/plans.md and the pages beside it list all guarantees and
+// their tests. Comments refer to the guarantees by number, such as S9.
 //
 // # Failures
 //

@@ -31,8 +31,8 @@ type Event[In, Out any] struct {
 	Formerly []string
 
 	// Durable makes runs survive the loss of nodes: once raised, a run is driven to its end. It is
-	// enough to set it on the nodes that handle the event; see [Event.Raise]. If the node is alone,
-	// no run outlives the process.
+	// enough to set it on the nodes that handle the event; see [Event.Raise]. If the node is alone
+	// and has no [Config.Dir], no run outlives the process.
 	Durable bool
 
 	// On handles the event: it builds plans and executes them with [Run.Do]. ctx ends when the run

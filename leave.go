@@ -42,9 +42,10 @@ const (
 // children. A step of a durable run that Leave has to cancel runs again without losing an attempt,
 // if it is idempotent or fails clean. Any other such step fails.
 //
-// A node that is alone keeps its durable runs in memory, and they end with it. Leave then waits for
-// those that have begun, even through a [Run.Sleep] of any length, so pass a ctx with a deadline. It
-// does not wait for delayed raises or for runs that wait for a signal or an approval: these are lost.
+// A node that is alone and has no [Config.Dir] keeps its durable runs in memory, and they end with it.
+// Leave then waits for those that have begun, even through a [Run.Sleep] of any length, so pass a ctx
+// with a deadline. It does not wait for delayed raises or for runs that wait for a signal or an
+// approval: these are lost. With a Dir, unfinished durable runs resume at the next start.
 func (n *Node) Leave(ctx context.Context) error {
 	n.mu.Lock()
 	if n.leaving {

@@ -54,7 +54,7 @@ func (n *Node) listRunsAfter(ctx context.Context, q record.Query, cursor string,
 // package audit has put into ctx.
 //
 // A deletion needs feature level 11, and skips the runs that have not ended. The ID of a deleted run can be raised
-// again, and then runs again. docs/operating/runs.md says when its bytes have left the hubs' files.
+// again, and then runs again. docs/reference/library/deleting.md says when its bytes have left the hubs' files.
 func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error) {
 	sum, err := n.finder().Repair(ctx, r, progress)
 	return sum, n.notFoundOrLeft(err)

@@ -54,8 +54,9 @@ func (v Overlap) set(o *options) {
 }
 
 // Every creates a schedule by which the ledger submits a task repeatedly, and returns once the
-// schedule is stored. The executor must be durable and the node in a cluster. Each task has the ID
-// name@time, with the time in ms since 1970, so a due time has one task and no leader is needed.
+// schedule is stored. The executor must be durable, and the node must be in a cluster or have a
+// [distgear.Config.Dir]. Each task has the ID name@time, with the time in ms since 1970, so a due time
+// has one task and no leader is needed.
 //
 // Every replaces a schedule of the same name. A paused schedule stays paused. If when is unchanged,
 // the schedule catches up on the times that it has missed.

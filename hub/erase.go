@@ -16,8 +16,9 @@ import (
 //   - Each hub then overwrites the free space of its own state file (wipeStateFile).
 //   - The writer's sweeper overwrites the large values of deleted IDs (sweep.go).
 //
-// docs/operating/runs.md promises 15 minutes, which must cover eraseEvery, twice eraseTick, replica.MaxPurgeDelay, and
-// the two minutes after which NATS compacts its Raft logs. For large values it must cover sweepAge.
+// docs/reference/library/deleting.md promises 15 minutes, which must cover eraseEvery, twice eraseTick,
+// replica.MaxPurgeDelay, and the two minutes after which NATS compacts its Raft logs. For large values it must cover
+// sweepAge.
 const (
 	eraseTick = 30 * time.Second
 

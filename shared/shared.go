@@ -61,8 +61,8 @@
 // ledger, which is on disk if the hub has a directory. The operations on one
 // object are linearizable, except Map.Load. What a node did before it released a
 // lock is visible to everybody who holds the lock later. Each grant of a lock has
-// a Token, and later grants have higher tokens. The page docs/reference/guarantees.md has
-// the details for each kind of object.
+// a Token, and later grants have higher tokens. The page
+// docs/reference/library/objects.md has the details for each kind of object.
 //
 // # Durable handlers
 //

@@ -281,7 +281,8 @@ func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 
 	selector, matcher := regexp.MustCompile(`\b((?:distgear|go|process)_\w+)(\{.*?\})?`), regexp.MustCompile(`(\w+)!?(="\w+")`)
 	for _, path := range []string{
-		"docs/reference/metrics.md", "docs/operating/monitoring.md", "docs/operating/troubleshooting.md",
+		"docs/reference/metrics.md", "docs/operating/monitoring.md", "docs/reference/hubs/alerts.md",
+		"docs/reference/library/troubleshooting.md", "docs/reference/copies/troubleshooting.md",
 		"docs/reference/hubs/connections.md", "docs/reference/hubs/troubleshooting.md",
 		"deploy/grafana/dashboard.json", "deploy/prometheus/alerts.yml",
 	} {
