@@ -60,7 +60,7 @@ const everyHour = 1<<24 - 1
 func Parse(text string) (*Table, error) {
 	t, err := parse(text)
 	if err == nil && t.every%time.Millisecond != 0 {
-		err = malformedError(text, fmt.Errorf("%v are no whole milliseconds", t.every))
+		err = malformedError(text, fmt.Errorf("%v is not a whole number of milliseconds", t.every))
 	}
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Package sealed is what a process without keys can tell of a sealed value: that it is one, and which key
+// Package sealed describes an encrypted value to a process without keys: that it is encrypted, and which key
 // it needs. The ledger leases work by that. Package seal has the keys.
 //
 //	value = magic(4 bytes) ID of the key(4) salt(20) ciphertext tag(16)

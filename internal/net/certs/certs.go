@@ -1,4 +1,4 @@
-// Package certs reads the TLS certificates of a process from a folder, and issues such folders.
+// Package certs reads the TLS certificates of a process from a directory, and creates such directories.
 //
 //	folder, err := certs.Issue("certs", certs.Request{Name: "hub", Hosts: []string{"h1.example"}})
 //	set, err := certs.Open(folder, log)

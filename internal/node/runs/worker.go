@@ -59,7 +59,7 @@ func (d *drive) queueError(i int, err error) error {
 	if end := d.steps[i].queueEnd(s); end.IsZero() || d.clusterNow().Before(end) {
 		return nil
 	}
-	return fmt.Errorf("%w: no worker took it within its Queue of %s: %w", fault.ErrQueueTimeout, s.MaxWait, err)
+	return fmt.Errorf("%w: no worker took it within its QueueTimeout of %s: %w", fault.ErrQueueTimeout, s.MaxWait, err)
 }
 
 // flagUnstarted sets fault.Refused on the report of a command that a node did not start because it was too

@@ -185,12 +185,12 @@ The exit code is 0 if the remaining problems arise only in a failover, and 1 if 
 		short: "Report how a Go program will behave as several processes or copies",
 		long: `Analyzes packages, and their imports from the same module, without running them. In other modules, it reports plugins and the go statements that the packages can reach. It takes Go's build flags and ignores test files. Each finding has a position and one of these kinds:
 
-  may travel  goroutines that may migrate to other processes; "travels" in JSON
-  home        goroutines that stay where they are started, and why
-  differs     values that differ between processes, such as os.Getpid
-  unused      an entry of home, spread or repeat that matches no go statement
-  luck        code that is correct only with lucky scheduling
-  refused     plugins, and timers that are sent over channels
+  may migrate  goroutines that may move to other processes; "travels" in JSON
+  home         goroutines that stay where they are started, and why
+  differs      values that differ between processes, such as os.Getpid
+  unused       an entry of home, spread or repeat that matches no go statement
+  luck         code that is correct only with lucky scheduling
+  refused      plugins, and timers that are sent over channels
 
 For each go statement that may migrate, it reports whether its goroutines would survive the loss of their process, and which lines would make them unrecoverable. This analysis follows calls into all modules, and reports what is possible. Only a run shows whether checkpoints cost too much.
 

@@ -1,4 +1,4 @@
-// Package guard tells the hub at once of the processes whose launcher is killed. Without it, the locks of a
+// Package guard immediately reports to the hub the processes whose launcher is killed. Without it, the locks of a
 // copy and the goroutines of a member would wait for a whole lease.
 //
 //	g, err := guard.Start()        // runs this executable again, which must call Serve

@@ -92,6 +92,7 @@ var withoutMessages = []string{
 // frozenTexts are parts of messages that must keep their words, each with the reason.
 var frozenTexts = map[string]string{
 	"cannot go on in another shape": "journal.NeedsOtherVersion looks for it in reasons that any release has stored",
+	`"travels" in JSON`:             "it names a value in the JSON of distgear check, by which scripts filter",
 	"(sealed with the key ":         "it replaces a value in JSON, where clients such as the console recognize it",
 	"\x00sealed ":                   "it begins stored texts",
 	"the handler cannot go on: ":    "runs store this error, and errors.Is compares it by its text",

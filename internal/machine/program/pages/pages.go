@@ -1,5 +1,5 @@
-// Package pages interprets the requests of protocol/store.go on any ordered table. It is pure, so that
-// the store in a temporary file and the one in the ledger answer alike.
+// Package pages applies the requests of protocol/store.go to any ordered table. It is pure, so that
+// the store in a temporary file and the one in the ledger respond alike.
 package pages
 
 import (

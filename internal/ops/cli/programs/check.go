@@ -114,7 +114,7 @@ func (a *app) printFindings(report check.Report, copies *check.Copies) error {
 		return a.summarizeCopies(findings, counts, len(copies.Roots) > 0 || copies.OneActive)
 	}
 	if !a.JSON && report.HasUnchanged {
-		a.PrintNote("go statements that may travel: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
+		a.PrintNote("go statements that may migrate: %d; that stay at home: %d", counts[check.Travels], counts[check.Home])
 		if counts[check.Travels] > 0 {
 			a.PrintNote("whether goroutines migrate is decided at run time: see `distgear run -explain`")
 		}
@@ -192,7 +192,7 @@ func describeFinding(f check.Finding) string {
 	}
 	kind := string(f.Kind)
 	if f.Kind == check.Travels {
-		kind = "may travel" // JSON keeps the name by which scripts filter
+		kind = "may migrate" // JSON keeps the name by which scripts filter
 	}
 	text := show.OneLine(fmt.Sprintf("%s%s: %s", place, kind, f.What))
 	for _, line := range describeSurvival(f.Survival) {

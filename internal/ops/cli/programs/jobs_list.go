@@ -80,7 +80,7 @@ func (a *app) listJobs(ctx context.Context, hosts []string, areRemembered bool) 
 
 	for i, host := range hosts {
 		if faults[i] != nil && areRemembered && host != sshconn.Here {
-			faults[i] = fmt.Errorf("%w\n\tif the host is gone for good, delete %s", faults[i], knownHostFile(host))
+			faults[i] = fmt.Errorf("%w\n\tif the host is permanently gone, delete %s", faults[i], knownHostFile(host))
 		}
 		if faults[i] != nil {
 			faults[i] = jobError(ctx, host, faults[i])
