@@ -46,7 +46,7 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[cluster.Member, error] {
 				yield(cluster.Member{}, context.Cause(ctx))
 				return
 			}
-			if !yield(publicMember(m), nil) {
+			if !m.IsCommand() && !yield(publicMember(m), nil) {
 				return
 			}
 		}
@@ -64,7 +64,7 @@ func (n *Node) Watch(ctx context.Context) iter.Seq2[cluster.Member, error] {
 
 		for {
 			for _, o := range w.Take() {
-				if !yield(publicMember(o), nil) {
+				if !o.IsCommand() && !yield(publicMember(o), nil) {
 					return
 				}
 			}

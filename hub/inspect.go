@@ -40,9 +40,9 @@ func (a *authority) inspect(q ledger.Query, reply func(any)) {
 }
 
 // nodeStatuses returns the members with their clock skews. For each name it lists the current or
-// last holder. Refused nodes are left out.
+// last holder. Refused nodes and commands are left out.
 func (a *authority) nodeStatuses() []ledger.NodeStatus {
-	ms := slices.DeleteFunc(a.roster.Members(), func(m members.Member) bool { return m.Refused() })
+	ms := slices.DeleteFunc(a.roster.Members(), func(m members.Member) bool { return m.Refused() || m.IsCommand() })
 	last := make(map[string]uint64, len(ms)) // by name: the highest incarnation
 	for _, m := range ms {
 		last[m.Name] = max(last[m.Name], m.Incarnation)

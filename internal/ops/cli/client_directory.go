@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/internal/hub/dirsocket"
 	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 )
 
@@ -45,7 +46,7 @@ func (a *app) newProgramClient(network *dirsocket.Network) (*client, error) {
 	quiet := slog.New(slog.DiscardHandler)
 	n, err := distgear.Join(ctx, distgear.Config{
 		Hub: dirsocket.Address, Cluster: network.Cluster(), Logger: quiet,
-		Name: cluster.NodeName("distgear-command-" + strings.ToLower(rand.Text()[:6])),
+		Name: cluster.NodeName(members.CommandPrefix + strings.ToLower(rand.Text()[:6])),
 	})
 	if err != nil {
 		return nil, command.Errorf(command.Unreachable, "the program does not respond: %w", err)

@@ -127,6 +127,7 @@ func TestDir_CommandsOperateAProgramWithoutAHub(t *testing.T) {
 			t.Errorf("member %s, %v", m.Name, err)
 		}
 	}
+	expectNoCommandsListed(t, "--dir data")
 	if joins.Load() != 0 {
 		t.Errorf("%d commands have raised %s", joins.Load(), distgear.NodeJoin)
 	}
@@ -139,6 +140,19 @@ func TestDir_CommandsOperateAProgramWithoutAHub(t *testing.T) {
 	gateway, _ := startHubInProcess(t, "--cluster shop --dir data")
 	expectOutput(t, "runs show first --gateway "+gateway, command.OK, "ordered tea")
 	expectOutput(t, "runs show later --gateway "+gateway, command.OK, string(record.Cancelled))
+	expectNoCommandsListed(t, "--gateway "+gateway)
+}
+
+// expectNoCommandsListed checks that the lists of nodes at target have neither the running command nor earlier ones.
+func expectNoCommandsListed(t *testing.T, target string) {
+	t.Helper()
+	for _, list := range []string{"nodes", "doctor"} {
+		var stdout bytes.Buffer
+		Run(t.Context(), strings.Fields(list+" "+target), nil, &stdout, io.Discard)
+		if got := stdout.String(); !strings.Contains(got, "alive") || strings.Contains(got, "distgear-command") {
+			t.Errorf("distgear %s %s:\n%s", list, target, got)
+		}
+	}
 }
 
 // expectConsoleWithToken checks that the console of the directory "data" serves only those who have its token.

@@ -76,6 +76,12 @@ type Member struct {
 // Refused reports whether the member was refused instead of admitted; Reason says why.
 func (m *Member) Refused() bool { return m.State == Left && m.Reason != "" }
 
+// CommandPrefix begins the name under which a distgear command joins a program that has a directory and no hub.
+const CommandPrefix = "distgear-command-"
+
+// IsCommand reports whether the member is such a command. Lists of nodes omit it.
+func (m *Member) IsCommand() bool { return strings.HasPrefix(m.Name, CommandPrefix) }
+
 // PredatesRetention reports whether the member is of a release that knows nothing of feature level 7.
 func (m *Member) PredatesRetention() bool { return m.Version == "0.1.0" || m.Version == "0.3.0" }
 
