@@ -185,7 +185,8 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
 		{s: Settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
 		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
-		{s: Settings{Dir: "/data", Hub: "nats://h:4222"}, want: "Dir has no effect: this process hosts no hub"},
+		{s: Settings{Dir: "/data", Hub: "nats://h:4222"}, want: "Dir has no effect: Hub is set, so this process joins the hub at nats://h:4222"},
+		{s: Settings{Route: "127.0.0.1:6222"}, want: "Route has no effect: this process hosts no hub"},
 		{s: Settings{Dir: "/data"}},
 		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},

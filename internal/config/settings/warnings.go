@@ -102,6 +102,8 @@ func (s *Settings) warnContradictions() {
 	why := "this process hosts no hub (Serve is not set)"
 	if externalNATS {
 		why = "the ledger is kept by the NATS at " + address.Redact(s.Serve)
+	} else if s.Hub != "" {
+		why = "Hub is set, so this process joins the hub at " + address.Redact(s.Hub) + ", which stores the data"
 	}
 	for _, x := range []struct{ name, v string }{{"Dir", s.Dir}, {"Route", s.Route}, {"Peers", s.Peers}} {
 		if x.name == "Dir" && s.Serve == "" && s.Hub == "" { // a process that is alone keeps its data there
