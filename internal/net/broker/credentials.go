@@ -163,15 +163,16 @@ func explainRefusal(c *Conn, cfg *ConnConfig, id *identity, err error) error {
 		return id.explainRefusal(urls, err)
 	}
 
-	needs := "the right hub"
+	needs, otherName := "the right hub", ""
 	if cfg.Right != "" {
 		needs = "the right " + cfg.Right
 	} else if cfg.Claim != "" {
 		needs = fmt.Sprintf("the right to join as %q", cfg.Claim)
+		otherName = "set Name (DISTGEAR_NAME) to a name that it may use, "
 	}
 	if set != nil && set.Certificate() != nil && cfg.Token == "" {
-		return fmt.Errorf("the hub at %s refused the certificate of %q, and logs why: give it %s in the hub's rights file, or set Token (DISTGEAR_TOKEN) to the hub's",
-			urls, set.Certificate().Subject.CommonName, needs)
+		return fmt.Errorf("the hub at %s refused the certificate of %q, and logs why: %sgive it %s in the hub's rights file, or set Token (DISTGEAR_TOKEN) to the hub's",
+			urls, set.Certificate().Subject.CommonName, otherName, needs)
 	}
 	return fmt.Errorf("%w; if the hub has a rights file, the token needs %s", id.explainRefusal(urls, err), needs)
 }

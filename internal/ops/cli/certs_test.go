@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 )
 
@@ -51,6 +53,20 @@ func TestCerts_MakeAWorkingSet(t *testing.T) {
 	}
 
 	expect("whoami --tls c/ann --gateway "+urls.Gateway, command.OK, "ann")
+
+	// Waiting does not help a command that lacks TLS.
+	began := time.Now()
+	expect("ready --wait 20s --gateway "+strings.TrimPrefix(urls.Gateway, "https://"), command.Unreachable, "--tls or DISTGEAR_TLS")
+	if took := time.Since(began); took >= 20*time.Second {
+		t.Errorf("ready has waited %v for a gateway that requires TLS", took)
+	}
+
 	expect("backup copy --tls c/node --hub "+urls.Hub, command.NeverRan, `refused the certificate of "node"`)
 	expect("backup copy --tls c/ann --hub "+urls.Hub, command.OK, "copy")
+
+	// A rights file may admit a certificate only under certain names, and the default name is random.
+	_, err := distgear.Join(t.Context(), distgear.Config{Hub: urls.Hub, TLS: "c/node"})
+	if err == nil || !strings.Contains(err.Error(), "DISTGEAR_NAME") {
+		t.Errorf("Join returns %v, want the advice to set the name", err)
+	}
 }

@@ -341,7 +341,7 @@ func (c *client) send(ctx context.Context, method, path string, body []byte, fil
 		p := problem{Status: res.StatusCode}
 		b, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // use whatever part arrived
 		if strings.Contains(string(b), "HTTP request to an HTTPS server") {
-			return nil, command.Errorf(command.Unreachable, "%s requires TLS: give --gateway with https://", c.base)
+			return nil, command.Errorf(command.Unreachable, "%s %w: give --gateway with https://, and --tls or DISTGEAR_TLS a directory with the cluster's ca.crt", c.base, errRequiresTLS)
 		}
 		if json.Unmarshal(b, &p) != nil || p.Type == "" {
 			return nil, command.Errorf(command.Unreachable, "%s responds with %s, but is not a DistGear gateway", c.base, res.Status)
@@ -400,6 +400,9 @@ func (c *client) wrongProtocolError(err error) error {
 	}
 	return nil
 }
+
+// errRequiresTLS means that a request without TLS has reached a gateway with TLS.
+var errRequiresTLS = errors.New("requires TLS")
 
 // defaultGetTimeout is the value of client.getTimeout for all commands.
 const defaultGetTimeout = 15 * time.Second

@@ -58,7 +58,7 @@ func (c *client) awaitReady(ctx context.Context, deadline time.Time) (json.RawMe
 		var answer json.RawMessage
 		err := c.call(ctx, "GET", "/readyz", nil, &answer)
 		exit, ok := errors.AsType[*command.Error](err)
-		temporary := ok && exit.Code == command.Unreachable || errors.Is(err, errNotReady)
+		temporary := ok && exit.Code == command.Unreachable && !errors.Is(err, errRequiresTLS) || errors.Is(err, errNotReady)
 		if !temporary || time.Now().After(deadline) {
 			return answer, err
 		}
