@@ -188,7 +188,7 @@ func pauseEntries(work []OpenWork) (entries [][]byte) {
 		session := machine.Session(rand.Uint64()>>1 | 1<<62)
 		ops := proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryOps, Session: session, First: 1})
 		ops = proto.AppendOp(ops, &proto.Op{Verb: proto.VerbOpen, Handle: 1, A: uint64(proto.KindExecutor), Key: []byte(w.Executor)})
-		ops = proto.AppendOp(ops, &proto.Op{Verb: proto.VerbExecutorPause, Handle: 1, Key: []byte(RestoredReason)})
+		ops = proto.AppendOp(ops, &proto.Op{Verb: proto.VerbExecutorPause, Handle: 1, Key: []byte(proto.RestoredReason)})
 		entries = append(entries,
 			proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryOpen, Session: session, Name: []byte("restore")}),
 			ops,

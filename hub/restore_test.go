@@ -55,7 +55,7 @@ func TestRestore(t *testing.T) {
 		"unrecorded, value cut":     {copyOf(t, backup, unrecorded, halved(valueBlock)), "incomplete or damaged"},
 		"empty":                     {t.TempDir(), "neither a backup"},
 		"URL":                       {"s3://bucket/monday", "local"},
-		"in use":                    {running, "a hub runs on it"},
+		"in use":                    {running, "a hub or a program runs on it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := hub.VerifyBackup(within(t), c.from); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -69,7 +69,7 @@ func (h *Health) checkHubs() {
 
 	if len(l.Behind) > 0 {
 		h.addFinding("behind", fmt.Sprintf("the copy of the ledger at %s is not up to date: if another hub stops, the cluster is unavailable", strings.Join(l.Behind, " and at ")),
-			"wait a moment if it has just been started; else look into its log: its disk may be full")
+			"start that hub if it is down, and wait a moment; otherwise check its log: its disk may be full")
 	}
 
 	if l.Tier == "memory" {
@@ -107,6 +107,7 @@ const durableEvents = proto.RunsExecutor
 func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 	for i := range executors {
 		e := &executors[i]
+		h.checkRestorePause(e)
 		h.checkBlockedSchedules(e)
 		h.checkUndeclaredSchedules(e)
 		if e.Name == durableEvents {
@@ -138,6 +139,19 @@ func (h *Health) checkExecutors(executors []tasks.ExecutorInfo) {
 				fmt.Sprintf("`distgear tasks %s --state parked` lists them, `distgear tasks show %s ID` shows why; then `distgear tasks retry %s ID`, or `cancel`", e.Name, e.Name, e.Name))
 		}
 	}
+}
+
+// checkRestorePause adds a note if a restore has paused an executor. No other check reports its work as waiting.
+func (h *Health) checkRestorePause(e *tasks.ExecutorInfo) {
+	if e.Paused != proto.RestoredReason {
+		return
+	}
+
+	what := fmt.Sprintf("the tasks of executor %q", e.Name)
+	if e.Name == durableEvents {
+		what = "all durable runs"
+	}
+	h.addNote("paused", "a restore has paused "+what, "review the work, start your programs, and run `distgear executors resume --restored`")
 }
 
 // checkDurableRuns adds findings about durable runs that wait although no node handles their

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/node/tasks"
@@ -99,6 +100,25 @@ func TestHealth_Work(t *testing.T) {
 		if c.e.Name == durableEvents && strings.Contains(text, "distgear tasks") {
 			t.Errorf("advises to operate a run as a task: %s", text)
 		}
+	}
+}
+
+func TestHealth_NotesWorkThatARestoreHasPaused(t *testing.T) {
+	for name, want := range map[string]string{durableEvents: "all durable runs", "mail": `executor "mail"`} {
+		var h Health
+		h.checkExecutors([]tasks.ExecutorInfo{{Name: name, Ready: 1, Workers: 1, Paused: hub.RestoredReason}})
+		if len(h.Notes) != 1 || !strings.Contains(h.Notes[0].What, want) || !strings.Contains(h.Notes[0].Do, "resume --restored") {
+			t.Errorf("%s: %+v", name, h.Notes)
+		}
+	}
+}
+
+func TestHealth_AHubThatIsBehindMayBeDown(t *testing.T) {
+	h := Health{Ledger: LedgerInfo{Behind: []string{"h3"}}}
+	h.Hub.Hubs, h.Ledger.Standbys = 3, 1
+	h.checkHubs()
+	if last := h.Findings[len(h.Findings)-1]; last.Code != "behind" || !strings.Contains(last.Do, "if it is down") {
+		t.Errorf("%+v", last)
 	}
 }
 

@@ -50,7 +50,7 @@ func OpenSource(path, cluster string, oneOfThree bool) (_ *Dir, err error) {
 	}
 	if !lockMissing && !strings.HasSuffix(string(note), stateSealed) && writable(lockPath) {
 		if d.lock, err = broker.LockDir(path); err != nil {
-			return nil, errors.New("a hub runs on it: stop that hub, or make a backup of it")
+			return nil, errors.New("a hub or a program runs on it: stop that process, or make a backup of it")
 		}
 	}
 	if err := d.load(string(note), lockMissing); err != nil {

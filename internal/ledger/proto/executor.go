@@ -92,6 +92,9 @@ const (
 // runlog.Message, and Val the reply, or empty if there will be none.
 const AuxRunReply = 70
 
+// RestoredReason is the reason with which a restore pauses executors. It is public as hub.RestoredReason.
+const RestoredReason = "restored from a backup"
+
 // RunsExecutor is the name of the executor whose tasks are the durable runs.
 const RunsExecutor = "distgear:events"
 

@@ -149,7 +149,7 @@ func (a *app) noteOpenWork(info hub.BackupInfo) {
 		}
 		a.PrintNote("  %s: %d running, %d waiting, %d schedules", what, w.Running, w.Waiting, w.Schedules)
 	}
-	a.PrintNote("start the hubs, review the work with `distgear runs list` and `distgear tasks`, and then run: distgear executors resume --restored")
+	a.PrintNote("start the hubs, review the work with `distgear runs list` and `distgear tasks EXECUTOR`, and then run: distgear executors resume --restored")
 }
 
 // oldNodesWait is how long resumeRestored waits for silent nodes.

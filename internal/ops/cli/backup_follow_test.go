@@ -26,7 +26,7 @@ func TestNoteOpenWork_SaysWhatIsNotPaused(t *testing.T) {
 		var notes bytes.Buffer
 		a.Errs = &notes
 		a.noteOpenWork(hub.BackupInfo{Moment: &hub.MomentInfo{Work: []hub.OpenWork{{Executor: "mail", Paused: paused}}}})
-		if !strings.Contains(notes.String(), want) {
+		if !strings.Contains(notes.String(), want) || !strings.Contains(notes.String(), "`distgear tasks EXECUTOR`") {
 			t.Errorf("with the reason %q it prints:\n%s", paused, &notes)
 		}
 	}
