@@ -1,5 +1,5 @@
 # make check is what CI runs (.ci/run); steps of it: make check STEPS="lint race". docs/internals/ci.md explains them.
-.PHONY: quick check check-full check-release test frozen lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures fuzz api pages release console
+.PHONY: quick check check-full check-release test frozen lint soak jitter corpus goroot runtime-lint runtime-coverage judge bench figures series fuzz api pages release console
 
 BASE  ?=
 STEPS ?=
@@ -9,7 +9,6 @@ FUZZ  ?= 60s
 RUNS  ?= 100
 COVER ?=
 BENCHTIME ?= 2s
-ROUNDS ?= 3
 JITTER ?= -count=10 -run . ./...
 JUDGE ?= archive/... compress/... container/... crypto crypto/aes crypto/cipher crypto/des crypto/dsa crypto/ecdh crypto/ecdsa \
 	crypto/ed25519 crypto/elliptic crypto/hkdf crypto/hmac crypto/md5 crypto/mlkem crypto/pbkdf2 crypto/rand crypto/rc4 crypto/rsa \
@@ -75,9 +74,13 @@ bench:
 	go test -run '^$$' -bench . -benchtime $(BENCHTIME) ./...
 	cd bench && go run .
 
-# Measures everything, and rewrites docs/reference/performance.md and the README's table of speeds. See bench/README.md.
+# Measures and rewrites docs/reference/performance.md and the README's figures, in under an hour. See bench/README.md.
 figures:
-	cd bench && go run ./pages -n $(ROUNDS)
+	cd bench && go run ./pages
+
+# Measures and rewrites bench/series.md, which takes hours.
+series:
+	cd bench && go run ./pages -series
 
 # Each fuzz target in turn, for FUZZ each.
 fuzz:

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 )
@@ -16,85 +14,57 @@ const (
 	killsPrefix = batchPrefix + "kills-"
 )
 
-// addBatchRows appends the rows of batchFile, if that was measured.
-func (r *results) addBatchRows(folder fs.FS) error {
-	text, err := readOptional(folder, batchFile)
-	if err != nil || text == "" {
-		return err
-	}
-	var batch results
-	if err := json.Unmarshal([]byte(text), &batch); err != nil {
-		return err
-	}
-
-	r.Rows = append(r.Rows, batch.Rows...)
-	r.batchMachine = fmt.Sprintf("%d cores of %s", batch.Machine.Cores, batch.Machine.CPU)
-	for _, row := range batch.Rows {
-		r.commits[row.Name] = r.commits[batchFile]
-	}
-	return nil
+// batchTimes returns the time of a batch job as plain Go on one processor, and on two processes.
+func (p *page) batchTimes(job string) (plain, ours quantity, err error) {
+	plain, plainErr := p.sideFigure(batchPrefix+job, "time", goOnOne)
+	ours, err = p.figure(batchPrefix+job, "time")
+	return plain, ours, errors.Join(plainErr, err)
 }
 
-// batchOnTwo returns a line of a table for each batch job on two processes.
-func (p *page) batchOnTwo() (string, error) {
-	var lines []string
-	var errs []error
-	for _, row := range p.results.Rows {
-		if !strings.HasPrefix(row.Name, batchPrefix) || strings.HasPrefix(row.Name, manyPrefix) || strings.HasPrefix(row.Name, killsPrefix) {
-			continue
-		}
-		p.noteUse(row.Name)
-		figure := func(line, side string) quantity {
-			q, err := p.results.rowFigure(row.Name, line, side)
-			errs = append(errs, err)
-			return q
-		}
-
-		one, two, ours := figure("time", goOnOne), figure("time", "go"), figure("time", "distgear")
-		ratio, speed, away := "–", "–", "–"
-		if one.missing == "" && two.missing == "" && ours.missing == "" {
-			var err error
-			ratio, err = p.ratio(row.What, "plain Go on one processor", ours.value/one.value, ours.unit)
-			errs = append(errs, err)
-			speed, away = fmt.Sprintf("%.0f %%", 100*two.value/ours.value), figure("CPU outside", "distgear").String()
-		}
-		lines = append(lines, tableLine(row.What, one.String(), two.String(), ours.String(), ratio, speed, away))
+// batchOnTwo returns the line of a table for a batch job on two processes.
+func (p *page) batchOnTwo(job string) (string, error) {
+	what := p.results.describe(batchPrefix + job)
+	plain, ours, err := p.batchTimes(job)
+	if err != nil || plain.missing != "" || ours.missing != "" {
+		return tableLine(what, plain.String(), ours.String(), "–", "–"), err
 	}
 
-	if len(lines) == 0 {
-		return tableLine(notMeasured, "–", "–", "–", "–", "–", "–"), nil
-	}
-	return strings.Join(lines, "\n"), errors.Join(errs...)
+	ratio, ratioErr := p.ratio(what, "plain Go on one processor", ours.value/plain.value, ours.unit)
+	away, err := p.figure(batchPrefix+job, "CPU outside")
+	return tableLine(what, plain.String(), ours.String(), ratio, away.String()), errors.Join(ratioErr, err)
 }
 
-// batchOnMany returns a line of a table for each batch job on 16 processes, with the kills that it has survived.
-func (p *page) batchOnMany() (string, error) {
-	var lines []string
+// batchSpeedUp returns the range of the speed-ups of some batch jobs on two processes, such as "1.7 to 1.9".
+func (p *page) batchSpeedUp(jobs ...string) (string, error) {
+	var factors []float64
+	for _, job := range jobs {
+		plain, ours, err := p.batchTimes(job)
+		if err != nil {
+			return "", err
+		}
+		if plain.missing == "" && ours.missing == "" {
+			factors = append(factors, plain.value/ours.value)
+		}
+	}
+
+	// A range over only the jobs that succeeded would flatter DistGear.
+	if len(factors) < len(jobs) {
+		return "(" + notMeasured + ")", nil
+	}
+	ends := []string{fmt.Sprintf("%.1f", slices.Min(factors)), fmt.Sprintf("%.1f", slices.Max(factors))}
+	return strings.Join(slices.Compact(ends), " to "), nil
+}
+
+// batchOnMany returns the line of a table for a batch job on 16 processes, with the kills that it has survived.
+func (p *page) batchOnMany(job string) (string, error) {
 	var errs []error
-	figure := func(row, line string) quantity {
+	figure := func(row, line string) string {
 		q, err := p.figure(row, line)
 		errs = append(errs, err)
-		return q
+		return q.String()
 	}
 
-	for _, row := range p.results.Rows {
-		job, ok := strings.CutPrefix(row.Name, manyPrefix)
-		if !ok {
-			continue
-		}
-
-		// Only a job with sizeable files has the line that compares with them.
-		moved := figure(row.Name, "bytes")
-		bytes := moved.String()
-		if moved.missing == "" && slices.ContainsFunc(row.Lines, func(l benchLine) bool { return strings.HasPrefix(l.What, "those") }) {
-			bytes += ", " + figure(row.Name, "those").String() + " its input and output"
-		}
-		lines = append(lines, tableLine(row.What, figure(row.Name, "CPU outside").String(), figure(row.Name, "all CPU").String(),
-			bytes, figure(killsPrefix+job, "kills").String()))
-	}
-
-	if len(lines) == 0 {
-		return tableLine(notMeasured, "–", "–", "–", "–"), nil
-	}
-	return strings.Join(lines, "\n"), errors.Join(errs...)
+	row := manyPrefix + job
+	line := tableLine(p.results.describe(row), figure(row, "CPU outside"), figure(row, "all CPU"), figure(row, "bytes"), figure(killsPrefix+job, "kills"))
+	return line, errors.Join(errs...)
 }

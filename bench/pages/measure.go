@@ -2,22 +2,24 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// The files of a folder of results.
+// The files of a directory of results.
 const (
 	rowsFile       = "rows.json"
-	batchFile      = "batch.json" // the rows of the batch jobs, which may come from another machine
+	batchFile      = "batch.json" // the rows of the batch jobs
+	cloudFile      = "cloud.json" // the rows with emulated cloud disks and zones
 	growthFile     = "growth.txt"
 	largeMapFile   = "largemap.txt"
 	endedFile      = "ended.txt"
@@ -31,27 +33,22 @@ const (
 	manyHeirsFile  = "inheriting-million.txt"
 	outboxFile     = "outbox.txt"
 	searchFile     = "search.txt"
-	rateFile       = "rate.txt"
 	tenantFile     = "tenant.txt"
-	roundsFile     = "rounds.txt"
-	sweepsFile     = "sweeps.txt"
 	costFile       = "coordinator.txt"
 	modelFile      = "model.txt"
 	countingFile   = "counting.txt"
 	stateFilesFile = "statefiles.txt"
 	hubMemoryFile  = "statememory.txt"
-	churnFile      = "statechurn.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
 
-// bigcacheVar names the folder with the two builds of bigcache's server: see ../README.md.
+// bigcacheVar names the directory with the two builds of bigcache's server: see ../methods/copies.md.
 const bigcacheVar = "BIGCACHE"
-
-const allSides = "distgear,nats,grpc,etcd,redsync,go,pond,ants,asynq,asynq-memory,river,one-hub,jetstream,go-one,survive-off,redis,dbos,goworkflows,temporal,dask"
 
 // A measurement is one run of the programs of bench.
 type measurement struct {
+	suite      suite
 	to, dir    string
 	rows, file string // the only rows, or the only file, to measure; all if both are empty
 	rounds     int
@@ -67,15 +64,69 @@ type step struct {
 	kind  string   // for servers/: follows all flags
 }
 
-// rowsStep returns the step that runs bench, with further flags.
-func (m measurement) rowsStep(flags ...string) step {
-	args := []string{".", "-json", "-n", strconv.Itoa(m.rounds), "-sides", allSides}
-	return step{rowsFile, slices.Concat(args, flags, m.benchFlags), []string{"-quick"}, ""}
+// A rowGroup is a set of rows that one run of bench measures, because they need the same flags.
+type rowGroup struct {
+	file  string
+	sides string // separated by commas
 }
 
-func (m measurement) steps() []step {
+// fileOfRow returns the file of the results that holds a row.
+func fileOfRow(row string) string {
+	switch {
+	case strings.HasPrefix(row, batchPrefix):
+		return batchFile
+	case strings.HasPrefix(row, "cloud-"):
+		return cloudFile
+	}
+	return rowsFile
+}
+
+// steps returns the programs that measure what is needed, as far as -rows and -file select it.
+func (m measurement) steps(needed needs) ([]step, error) {
+	selected, err := regexp.Compile(m.rows)
+	if err != nil {
+		return nil, err
+	}
+
+	groups := map[rowGroup][]string{}
+	for _, name := range slices.Sorted(maps.Keys(needed)) {
+		hasNoSmallSize := strings.HasPrefix(name, batchPrefix) || strings.HasPrefix(name, realPrefix)
+		if len(needed[name]) == 0 || !selected.MatchString(name) || m.quick && hasNoSmallSize {
+			continue
+		}
+		group := rowGroup{fileOfRow(name), strings.Join(needed[name], ",")}
+		groups[group] = append(groups[group], name)
+	}
+
+	var steps []step
+	for group, rows := range groups {
+		steps = append(steps, m.rowsStep(group, rows))
+	}
+	slices.SortFunc(steps, func(a, b step) int { return slices.Compare(a.args, b.args) })
+
+	for _, s := range textSteps() {
+		if _, isNeeded := needed[s.file]; isNeeded && m.rows == "" {
+			steps = append(steps, s)
+		}
+	}
+
+	steps = slices.DeleteFunc(steps, func(s step) bool { return m.file != "" && s.file != m.file })
+	if len(steps) == 0 {
+		return nil, fmt.Errorf("%s shows no figure that -rows or -file selects; -series chooses between the pages", m.suite.parts[0].page)
+	}
+	return steps, nil
+}
+
+// rowsStep returns the step that runs bench for a group of rows.
+func (m measurement) rowsStep(group rowGroup, rows []string) step {
+	mode := map[string][]string{batchFile: {"-batch"}, cloudFile: {"-cloud"}}[group.file]
+	flags := []string{"-json", "-n", strconv.Itoa(m.rounds), "-sides", group.sides, "-run", "^(" + strings.Join(rows, "|") + ")$"}
+	return step{group.file, slices.Concat([]string{"."}, mode, flags, m.benchFlags), []string{"-quick"}, ""}
+}
+
+// textSteps returns the programs that print a file of text each.
+func textSteps() []step {
 	steps := []step{
-		m.rowsStep(),
 		{growthFile, []string{"./growth"}, []string{"-max", "10", "-probes", "200"}, ""},
 		{largeMapFile, []string{"./largemap"}, []string{"-entries", "1000"}, ""},
 		{endedFile, []string{"./manyruns", "-run", "ended"}, []string{"-base", "10", "-ended", "100", "-settle", "0"}, ""},
@@ -84,27 +135,16 @@ func (m measurement) steps() []step {
 		{backupsFile, []string{"./backups"}, []string{"-store", "directory", "-disasters", "1", "-moments", "2", "-history", "5s", "-turns", "1", "-burst", "500ms"}, ""},
 		{outboxFile, []string{"./outbox"}, []string{"-bursts", "1", "-burst", "200ms"}, ""},
 		{searchFile, []string{"./manyruns", "-run", "search"}, []string{"-ended", "1000", "-repaired", "100"}, ""},
-		{rateFile, []string{"./limits", "-run", "rate"}, []string{"-time", "2s"}, ""},
 		{tenantFile, []string{"./limits", "-run", "tenant"}, []string{"-backlog", "1000"}, ""},
-		{roundsFile, []string{"./rounds"}, []string{"-rounds", "2000"}, ""},
-		{sweepsFile, []string{"./sweeps"}, []string{"-sessions", "100"}, ""},
 		{costFile, []string{"./machines", "-run", "cost"}, []string{"-members", "2", "-time", "100ms"}, ""},
 		{modelFile, []string{"./machines", "-run", "model"}, []string{"-members", "2", "-time", "1s", "-only", "errgroup"}, ""},
 		{fleetFile, []string{"./fleet", "-nodes", "10,100,1000"}, []string{"-nodes", "10", "-idle", "100ms"}, ""},
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{stateFilesFile, []string{"./largestate", "-run", "files"}, []string{"-sessions", "5000"}, ""},
 		{hubMemoryFile, []string{"./largestate", "-run", "memory"}, []string{"-sessions", "5000"}, ""},
-		{churnFile, []string{"./largestate", "-run", "churn", "-sessions", "5000000", "-size", "64"}, []string{"-sessions", "5000"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},
-	}
-
-	// The batch jobs have no small size.
-	if !m.quick {
-		batch := m.rowsStep("-batch")
-		batch.file = batchFile
-		steps = append(steps, batch)
 	}
 
 	// That server is the code of others, which the user builds.
@@ -128,47 +168,66 @@ func (m measurement) run() error {
 		return err
 	}
 
-	steps := m.steps()
-	switch {
-	case m.rows != "":
-		return m.renewRows(m.rows, commit)
-	case m.file != "":
-		i := slices.IndexFunc(steps, func(s step) bool { return s.file == m.file })
-		if i < 0 {
-			return fmt.Errorf("a measurement has no file %s", m.file)
-		}
-		return m.runStep(steps[i], commit)
+	needed, err := m.suite.needs()
+	if err != nil {
+		return err
+	}
+	steps, err := m.steps(needed)
+	if err != nil {
+		return err
 	}
 
-	errs := []error{m.recordVersions()}
+	var errs []error
+	if m.rows+m.file == "" {
+		errs = append(errs, m.recordVersions())
+	}
+
+	// Without -rows each report starts empty, so that no figure of an earlier run stays beside the new ones.
+	reports := map[string][]byte{}
 	for _, s := range steps {
-		errs = append(errs, m.runStep(s, commit))
+		if filepath.Ext(s.file) == ".json" {
+			errs = append(errs, m.runRows(s, commit, reports))
+		} else {
+			errs = append(errs, m.runText(s, commit))
+		}
 	}
 	return errors.Join(errs...)
 }
 
-// runStep replaces the file of a step, and records the commit of its figures.
-func (m measurement) runStep(s step, commit string) error {
-	// The file is emptied first, so that no figure of an earlier run stays beside those of this one.
+// runRows runs bench, merges its rows into the report of the step's file, and records their commit.
+// reports has the text of each file that this measurement has written.
+func (m measurement) runRows(s step, commit string, reports map[string][]byte) error {
+	kept := reports[s.file]
+	if kept == nil && m.rows != "" {
+		text, err := readOptional(os.DirFS(m.to), s.file)
+		if err != nil {
+			return err
+		}
+		kept = []byte(text)
+	}
+
+	// After a failed trial, bench still prints its report, and the page shows the failure.
+	var fresh bytes.Buffer
+	runErr := m.execute(s, &fresh)
+	if fresh.Len() == 0 {
+		return runErr
+	}
+
+	merged, names, err := mergeRows(kept, fresh.Bytes())
+	if err != nil {
+		return errors.Join(runErr, fmt.Errorf("%s: %w", s.file, err))
+	}
+	reports[s.file] = merged
+	return errors.Join(runErr, os.WriteFile(filepath.Join(m.to, s.file), merged, 0o644), m.recordCommit(commit, names...))
+}
+
+// runText replaces the file of a step with the program's output, and records its commit.
+func (m measurement) runText(s step, commit string) error {
 	out, err := os.Create(filepath.Join(m.to, s.file))
 	if err != nil {
 		return err
 	}
-	var printed bytes.Buffer
-	runErr := errors.Join(m.execute(s, io.MultiWriter(out, &printed)), out.Close())
-	if s.file != rowsFile {
-		return errors.Join(runErr, m.recordCommit(commit, s.file))
-	}
-
-	var report results
-	if err := json.Unmarshal(printed.Bytes(), &report); err != nil {
-		return errors.Join(runErr, fmt.Errorf("%s: %w", s.file, err))
-	}
-	var names []string
-	for _, row := range report.Rows {
-		names = append(names, row.Name)
-	}
-	return errors.Join(runErr, m.recordCommit(commit, names...))
+	return errors.Join(m.execute(s, out), out.Close(), m.recordCommit(commit, s.file))
 }
 
 // execute runs the program of a step.
@@ -177,13 +236,10 @@ func (m measurement) execute(s step, stdout io.Writer) error {
 	if m.quick {
 		args = append(args, s.quick...)
 	}
-	switch {
-	case s.file == roundsFile: // a million rounds, one after the other, would wait for the disk for hours
-		args = append(args, "-dir", "/dev/shm")
-	case s.kind == "":
+	if s.kind == "" {
 		args = append(args, "-dir", m.dir)
-	default:
-		// The -dir of servers/ is the very folder that it fills.
+	} else {
+		// The -dir of servers/ is the very directory that it fills.
 		args, env = append(args, s.kind), append(env, "TMPDIR="+m.dir)
 	}
 	if s.file == countingFile {
@@ -203,19 +259,19 @@ func (m measurement) execute(s step, stdout io.Writer) error {
 // reports the other versions itself.
 func (m measurement) recordVersions() error {
 	var text strings.Builder
-	for _, rival := range []struct{ folder, module string }{
+	for _, rival := range []struct{ dir, module string }{
 		{"dbos", "github.com/dbos-inc/dbos-transact-golang"},
 		{"goworkflows", "github.com/cschleiden/go-workflows"},
 		{"server", "go.temporal.io/server"},
 	} {
-		goMod, err := os.ReadFile(filepath.Join("durable", rival.folder, "go.mod"))
+		goMod, err := os.ReadFile(filepath.Join("durable", rival.dir, "go.mod"))
 		if err != nil {
 			return err
 		}
 		words := strings.Fields(string(goMod))
 		i := slices.Index(words, rival.module)
 		if i < 0 {
-			return fmt.Errorf("durable/%s/go.mod does not require %s", rival.folder, rival.module)
+			return fmt.Errorf("durable/%s/go.mod does not require %s", rival.dir, rival.module)
 		}
 		fmt.Fprintln(&text, rival.module, words[i+1])
 	}

@@ -44,8 +44,9 @@ func (r *results) originOf(name string) (origin, bool) {
 	return o, o.rounds > 0
 }
 
-// noteUse records that the page shows a figure of a row or a file.
-func (p *page) noteUse(name string) {
+// noteUse records that the page shows a figure of a file, or of some sides of a row.
+func (p *page) noteUse(name string, sides ...string) {
+	p.needs.add(name, sides...)
 	if !slices.Contains(p.used, name) {
 		p.used = append(p.used, name)
 	}

@@ -2,91 +2,50 @@ package main
 
 import (
 	"cmp"
-	"embed"
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/template"
 )
 
-//go:embed templates
-var templates embed.FS
-
-// The lines of README.md between which the table of speeds stands.
-const (
-	speedsBegin = "<!-- speeds: written by make figures -->\n"
-	speedsEnd   = "<!-- end of speeds -->"
-)
-
-// renderPages returns the new text of each page, by its path from the root of the repository.
-func renderPages(from, root string) (map[string]string, error) {
-	r, err := readResults(os.DirFS(from))
-	if err != nil {
-		return nil, err
-	}
-
-	texts := map[string]string{}
-	for _, name := range []string{"performance", "speeds"} {
-		source, err := templates.ReadFile("templates/" + name + ".tmpl")
-		if err == nil {
-			texts[name], err = render(r, name, string(source))
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	readme, err := os.ReadFile(filepath.Join(root, "README.md"))
-	if err != nil {
-		return nil, err
-	}
-	before, rest, _ := strings.Cut(string(readme), speedsBegin)
-	_, after, found := strings.Cut(rest, speedsEnd)
-	if !found {
-		return nil, fmt.Errorf("README.md lacks the lines %q and %q", speedsBegin, speedsEnd)
-	}
-
-	return map[string]string{
-		"docs/reference/performance.md": texts["performance"],
-		"README.md":                     before + speedsBegin + texts["speeds"] + speedsEnd + after,
-	}, nil
-}
-
 // A page is the state of one execution of a template.
 type page struct {
 	results  *results
+	spread   bool           // each median is shown with its lowest and highest round
+	needs    needs          // so far
 	sections []sectionScore // so far; the last is the current one
 	used     []string       // the rows and files whose origin the page has yet to state
 }
 
-// render executes a template twice, because the summary of where DistGear is slower stands above
-// the tables from which it is computed.
-func render(r *results, name, source string) (string, error) {
+// render executes a template, and returns its text and what it has looked up. It executes the template
+// twice, because the summary of losses and the versions stand above the tables on which they depend.
+func render(r *results, name, source string, spread bool) (string, needs, error) {
 	var text strings.Builder
-	var losses string
+	previous := &page{results: r}
 	for range 2 {
-		p := &page{results: r}
+		p := &page{results: r, spread: spread, needs: needs{}}
 		t, err := template.New(name).Funcs(template.FuncMap{
-			"section": p.beginSection, "table": tableHead, "row": p.row, "rowByQuotient": p.rowByQuotient,
-			"figure": p.figure, "printed": p.printedTable, "text": p.textFigure, "curve": p.curve, "list": list, "number": formatCount,
-			"losses": func() string { return losses }, "origins": p.origins, "versions": p.versions,
-			"realPrograms": p.realPrograms, "realSummary": p.realSummary, "survivalCost": p.survivalCost,
-			"batchOnTwo": p.batchOnTwo, "batchOnMany": p.batchOnMany, "batchMachine": func() string { return r.batchMachine },
+			"section": p.beginSection, "table": tableHead, "row": p.row, "rival": p.rival,
+			"figure": p.figure, "printed": p.printedTable, "text": p.textFigure, "curve": p.curve,
+			"list": list, "words": strings.Fields, "number": formatCount, "origins": p.origins,
+			"losses": func() string { return summarizeLosses(previous.sections) }, "versions": previous.versions,
+			"machineOf": func(file string) machine { return r.machines[file] }, "otherMachine": p.otherMachine,
+			"realProgram": p.realProgram, "realSummary": p.realSummary, "survivalCost": p.survivalCost,
+			"batchOnTwo": p.batchOnTwo, "batchOnMany": p.batchOnMany, "batchSpeedUp": p.batchSpeedUp,
 		}).Parse(source)
 		if err != nil {
-			return "", err
+			return "", nil, err
 		}
 
 		text.Reset()
 		if err := t.Execute(&text, r); err != nil {
-			return "", err
+			return "", nil, err
 		}
-		losses = summarizeLosses(p.sections)
+		previous = p
 	}
-	return text.String(), nil
+	return text.String(), previous.needs, nil
 }
 
 func list(numbers ...int) []int { return numbers }
@@ -105,10 +64,26 @@ func (p *page) beginSection(title string) (string, error) {
 	return "## " + title, nil
 }
 
-// figure returns DistGear's figure in a line of a row. See results.rowFigure.
-func (p *page) figure(row, line string) (quantity, error) {
-	p.noteUse(row)
-	return p.results.rowFigure(row, line, "distgear")
+// otherMachine describes the machine of a file's rows, if that is not the machine of the page.
+func (p *page) otherMachine(file string) string {
+	m, measured := p.results.machines[file]
+	if !measured || m.String() == p.results.Machine.String() {
+		return ""
+	}
+	return m.String()
+}
+
+// figure returns DistGear's figure in a line of a row.
+func (p *page) figure(row, line string) (quantity, error) { return p.sideFigure(row, line, "distgear") }
+
+// sideFigure returns a side's figure in a line of a row. See results.rowFigure.
+func (p *page) sideFigure(row, line, side string) (quantity, error) {
+	p.noteUse(row, side)
+	q, err := p.results.rowFigure(row, line, side)
+	if !p.spread {
+		q.rounds = nil
+	}
+	return q, err
 }
 
 // textFigure returns a figure of a file of text. See results.textFigure.
@@ -119,12 +94,11 @@ func (p *page) textFigure(file, key, name, unit string) (quantity, error) {
 
 // printedTable returns one of tableFiles.
 func (p *page) printedTable(file string) (string, error) {
-	table, ok := p.results.tables[file]
-	if !ok {
+	if !slices.Contains(tableFiles, file) {
 		return "", fmt.Errorf("a measurement has no table %s", file)
 	}
 	p.noteUse(file)
-	return strings.TrimSpace(table), nil
+	return strings.TrimSpace(p.results.tables[file]), nil
 }
 
 // oneHub is the side of DistGear with a single hub, in the rows about three.
@@ -151,46 +125,49 @@ func (p *page) row(row, line, what string, rivals ...string) (string, error) {
 	var lines []string
 	first, second := what, ours.String()
 	for _, rival := range rivals {
-		side, name, _ := strings.Cut(rival, "=")
-		if rivalNames[side] == "" {
-			return "", fmt.Errorf("there is no side %q", side)
-		}
-		name = cmp.Or(name, rivalNames[side])
-		theirs, err := p.results.rowFigure(row, line, side)
+		theirs, ratio, err := p.compareWith(rival, row, line, what, ours)
 		if err != nil {
 			return "", err
 		}
-
-		ratio := "–"
-		if ours.missing == "" && theirs.missing == "" {
-			if ratio, err = p.ratio(what, name, ours.value/theirs.value, ours.unit); err != nil {
-				return "", err
-			}
-		}
-
-		// The figure of one hub is in another table of the page, and a figure stands only once.
-		if side != oneHub || theirs.missing != "" {
-			name += ": " + theirs.String()
-		}
-		lines = append(lines, tableLine(first, second, name, ratio))
+		lines = append(lines, tableLine(first, second, theirs, ratio))
 		first, second = "", ""
 	}
 	return strings.Join(lines, "\n"), nil
 }
 
-// rowByQuotient is row for a trial that measures its rival itself, and reports only the quotient.
-func (p *page) rowByQuotient(row, line, what, quotientLine, rival string) (string, error) {
+// rival is row with one rival and without DistGear's figure, for a workload whose figure stands on another page.
+func (p *page) rival(row, line, what, rival string) (string, error) {
 	ours, err := p.figure(row, line)
-	if err != nil || ours.missing != "" {
-		return tableLine(what, ours.String(), rival, "–"), err
-	}
-	quotient, err := p.figure(row, quotientLine)
 	if err != nil {
 		return "", err
 	}
+	theirs, ratio, err := p.compareWith(rival, row, line, what, ours)
+	return tableLine(what, theirs, ratio), err
+}
 
-	ratio, err := p.ratio(what, rival, quotient.value, ours.unit)
-	return tableLine(what, ours.String(), rival, ratio), err
+// compareWith returns the cells of a table with a rival's figure, and with the ratio of ours to it.
+func (p *page) compareWith(rival, row, line, what string, ours quantity) (cell, ratio string, err error) {
+	side, name, _ := strings.Cut(rival, "=")
+	if rivalNames[side] == "" {
+		return "", "", fmt.Errorf("there is no side %q", side)
+	}
+	name = cmp.Or(name, rivalNames[side])
+	theirs, err := p.sideFigure(row, line, side)
+	if err != nil {
+		return "", "", err
+	}
+
+	// The figure of one hub is in another table, and a figure stands only once.
+	cell = name
+	if side != oneHub || theirs.missing != "" {
+		cell += ": " + theirs.String()
+	}
+
+	if ours.missing != "" || theirs.missing != "" {
+		return cell, "–", nil
+	}
+	ratio, err = p.ratio(what, name, ours.value/theirs.value, ours.unit)
+	return cell, ratio, err
 }
 
 // curve returns the lines of a table for one curve of the command growth, at the sizes from 10^first
@@ -212,26 +189,36 @@ func (p *page) curve(name string, first, last int, what string) (string, error) 
 	return strings.Join(lines, "\n"), nil
 }
 
-// versions lists the versions of NATS and of the rivals.
+// versions lists the versions of NATS and of the rivals that the page shows.
 func (p *page) versions() string {
+	shown := map[string]bool{}
+	for _, sides := range p.needs {
+		for _, side := range sides {
+			shown[side] = true
+		}
+	}
+
 	var all []string
-	for _, m := range []struct{ name, module string }{
-		{"nats-server", "github.com/nats-io/nats-server/v2"},
-		{"nats.go", "github.com/nats-io/nats.go"},
-		{"gRPC", "google.golang.org/grpc"},
-		{"etcd", "go.etcd.io/etcd/server/v3"},
-		{"redsync", "github.com/go-redsync/redsync/v4"},
-		{"pond", "github.com/alitto/pond/v2"},
-		{"ants", "github.com/panjf2000/ants/v2"},
-		{"asynq", "github.com/hibiken/asynq"},
-		{"River", "github.com/riverqueue/river"},
-		{"DBOS", "github.com/dbos-inc/dbos-transact-golang"},
-		{"go-workflows", "github.com/cschleiden/go-workflows"},
-		{"Temporal's server", "go.temporal.io/server"},
-		{"Redis", "redis-server"},
-		{"PostgreSQL", "PostgreSQL"},
+	for _, m := range []struct {
+		name, module string
+		shown        bool
+	}{
+		{"nats-server", "github.com/nats-io/nats-server/v2", true},
+		{"nats.go", "github.com/nats-io/nats.go", true},
+		{"gRPC", "google.golang.org/grpc", shown["grpc"]},
+		{"etcd", "go.etcd.io/etcd/server/v3", shown["etcd"]},
+		{"redsync", "github.com/go-redsync/redsync/v4", shown["redsync"]},
+		{"pond", "github.com/alitto/pond/v2", shown["pond"]},
+		{"ants", "github.com/panjf2000/ants/v2", shown["ants"]},
+		{"asynq", "github.com/hibiken/asynq", shown["asynq"] || shown["asynq-memory"]},
+		{"River", "github.com/riverqueue/river", shown["river"]},
+		{"DBOS", "github.com/dbos-inc/dbos-transact-golang", shown["dbos"]},
+		{"go-workflows", "github.com/cschleiden/go-workflows", shown["goworkflows"]},
+		{"Temporal's server", "go.temporal.io/server", shown["temporal"]},
+		{"Redis", "redis-server", true},
+		{"PostgreSQL", "PostgreSQL", true},
 	} {
-		if version := p.results.Machine.Modules[m.module]; version != "" {
+		if version := p.results.Machine.Modules[m.module]; m.shown && version != "" {
 			all = append(all, m.name+" "+strings.TrimPrefix(version, "v"))
 		}
 	}

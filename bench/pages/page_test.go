@@ -1,40 +1,10 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
 )
-
-func TestResults_NameTheirCommits(t *testing.T) {
-	pages, err := renderPages("../results", "../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if strings.Contains(pages["docs/reference/performance.md"], "commit unknown") {
-		t.Errorf("results/%s lacks a row: measure it with `go run ./pages -rows NAME` in bench/", commitsFile)
-	}
-}
-
-func TestPagesAreCurrent(t *testing.T) {
-	const root = "../.."
-	pages, err := renderPages("../results", root)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	for name, want := range pages {
-		got, err := os.ReadFile(filepath.Join(root, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if string(got) != want {
-			t.Errorf("%s is not what its template and bench/results give: edit the template, and run `go run ./pages -from results` in bench/", name)
-		}
-	}
-}
 
 // sampleRows has a time, a rate and a size. In each, DistGear has twice the figure of NATS.
 const sampleRows = `{"Options": {"N": 3}, "Rows": [
@@ -44,6 +14,11 @@ const sampleRows = `{"Options": {"N": 3}, "Rows": [
 	{"Name": "share", "Lines": [{"Unit": "%", "Medians": {"distgear": 20, "nats": 10}}]}
 ]}`
 
+func renderText(r *results, source string) (string, error) {
+	text, _, err := render(r, "sample", source, true)
+	return text, err
+}
+
 func renderSample(source string) (string, error) {
 	r, err := readResults(fstest.MapFS{
 		rowsFile:  {Data: []byte(sampleRows)},
@@ -52,17 +27,18 @@ func renderSample(source string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return render(r, "sample", source)
+	return renderText(r, source)
 }
 
 func TestRender(t *testing.T) {
 	for _, c := range []struct{ source, want string }{
-		{`{{row "time" "p50" "a" "nats" "grpc=G" "etcd"}}`, "| a | 2 ms | NATS: 1 ms | 2.0 × slower |\n|  |  | G: 8 ms | 4.0 × faster |\n|  |  | etcd: 1.99 ms | equal |"},
+		{`{{row "time" "p50" "a" "nats" "grpc=G" "etcd"}}`, "| a | 2.0 ms | NATS: 1.0 ms | 2.0 × slower |\n|  |  | G: 8.0 ms | 4.0 × faster |\n|  |  | etcd: 2.0 ms | equal |"},
 		{`{{row "rate" "" "a" "nats" "grpc"}}`, "| a | 2 000/s | NATS: 1 000/s | 2.0 × faster |\n|  |  | gRPC: 8 000/s | 4.0 × slower |"},
 		{`{{row "rate" "" "a" "etcd"}}`, "| a | 2 000/s | etcd: 0/s | – |"},
 		{`{{row "rate" "" "a" "one-hub"}}`, "| a | 2 000/s | one hub | 1.5 × slower |"},
 		{`{{row "size" "" "a" "nats"}}`, "| a | 20 MiB | NATS: 10 MiB | 2.0 × larger |"},
 		{`{{row "size" "" "a" "grpc" "etcd"}}`, "| a | 20 MiB | gRPC: the trial failed | – |\n|  |  | etcd: not measured | – |"},
+		{`{{rival "rate" "" "a" "grpc"}}`, "| a | gRPC: 8 000/s | 4.0 × slower |"},
 		{`{{row "absent" "" "a"}}`, "| a | not measured | – | – |"},
 		{`{{text "fleet.txt" "10 join" "hub" "s"}}`, "10 ms"},
 		{`{{text "fleet.txt" "100 join" "hub" "s"}}`, "not measured"},
@@ -96,7 +72,7 @@ func TestRender_StatesOrigins(t *testing.T) {
 		`{{text "fleet.txt" "10 join" "hub" "s"}}`:                    "*Measured at commit 333, 1 round.*",
 		`{{figure "absent" ""}}{{text "ended.txt" "1" "rate" "1/s"}}`: "*Not measured.*",
 	} {
-		text, err := render(r, "sample", figures+"END{{origins}}")
+		text, err := renderText(r, figures+"END{{origins}}")
 		if _, got, _ := strings.Cut(text, "END"); err != nil || got != want {
 			t.Errorf("%s gives %q, %v; want %q", figures, got, err, want)
 		}
@@ -132,26 +108,30 @@ func TestRender_RefusesMistakesInTemplates(t *testing.T) {
 }
 
 func TestReadResults_Refuses(t *testing.T) {
-	for name, folder := range map[string]fstest.MapFS{
+	for name, dir := range map[string]fstest.MapFS{
 		"no rows":         {},
 		"-quick":          {rowsFile: {Data: []byte(`{"Options": {"Quick": true}}`)}},
+		"-quick in cloud": {rowsFile: {Data: []byte(sampleRows)}, cloudFile: {Data: []byte(`{"Options": {"Quick": true}}`)}},
 		"an unknown line": {rowsFile: {Data: []byte(sampleRows)}, growthFile: {Data: []byte("| entries | 10 | 5 |\n")}},
 	} {
-		if _, err := readResults(folder); err == nil {
+		if _, err := readResults(dir); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
 }
 
 func TestQuantity(t *testing.T) {
-	for q, want := range map[quantity]string{
-		{value: 302644, unit: "1/s"}:  "303 000/s",
-		{value: 999.7, unit: "µs"}:    "1 ms",
-		{value: 0.2534, unit: "s"}:    "253 ms",
-		{value: 1423, unit: "ms"}:     "1.42 s",
-		{value: 0, unit: "ms"}:        "0 ms",
-		{value: -0.0912, unit: "MiB"}: "−0.0912 MiB",
-		{value: 1.754}:                "1.75",
+	for want, q := range map[string]quantity{
+		"300 000/s":               {value: 302644, unit: "1/s"},
+		"1.0 ms":                  {value: 996, unit: "µs"},
+		"250 ms":                  {value: 0.2534, unit: "s"},
+		"1.4 s":                   {value: 1423, unit: "ms", rounds: []float64{1423}},
+		"0 ms":                    {value: 0, unit: "ms"},
+		"−0.091 MiB":              {value: -0.0912, unit: "MiB"},
+		"1.8":                     {value: 1.754},
+		"8":                       {value: 8},
+		"1.1 ms (0.95–2.0)":       {value: 1100, unit: "µs", rounds: []float64{1100, 2010, 951}},
+		"12 000/s (9 900–13 000)": {value: 12345, unit: "1/s", rounds: []float64{13400, 12345, 9876}},
 	} {
 		if got := q.String(); got != want {
 			t.Errorf("%v %s is written %q, not %q", q.value, q.unit, got, want)

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -18,37 +19,62 @@ type quantity struct {
 	value   float64
 	unit    string
 	missing string
+	rounds  []float64 // of which value is the median; nil if the spread is not shown
 }
 
 // nanoseconds has the length of each unit of time.
 var nanoseconds = map[string]float64{"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 
-// String returns the figure with three significant digits, and a time in the unit that suits it.
+// String returns the figure with two significant digits, and a time in the unit that suits it. The
+// lowest and highest of several rounds follow in parentheses, in the same unit.
 func (q quantity) String() string {
-	switch {
-	case q.missing != "":
+	if q.missing != "" {
 		return q.missing
-	case q.unit == "1/s":
-		return formatNumber(q.value) + "/s"
-	case nanoseconds[q.unit] != 0:
-		ns := roundToThreeDigits(q.value * nanoseconds[q.unit])
-		for _, unit := range []string{"s", "ms", "µs", "ns"} {
-			if ns >= nanoseconds[unit] {
-				return formatNumber(ns/nanoseconds[unit]) + " " + unit
-			}
-		}
 	}
-	return strings.TrimSpace(formatNumber(q.value) + " " + q.unit)
+
+	scale, suffix := q.scale()
+	format := func(v float64) string {
+		text := formatNumber(v * scale)
+		if q.unit != "" && v != 0 && len(text) == 1 { // a figure without a unit may be an exact count
+			text += ".0"
+		}
+		return text
+	}
+
+	text := format(q.value) + suffix
+	if len(q.rounds) > 1 {
+		text += " (" + format(slices.Min(q.rounds)) + "–" + format(slices.Max(q.rounds)) + ")"
+	}
+	return text
 }
 
-func roundToThreeDigits(v float64) float64 {
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 2, 64), 64) // it parses what it has formatted
+// scale returns the factor that converts the figure to the unit in which it is written, and that unit's suffix.
+func (q quantity) scale() (factor float64, suffix string) {
+	switch q.unit {
+	case "":
+		return 1, ""
+	case "1/s":
+		return 1, "/s"
+	}
+
+	// The figure is rounded first, so that 999 µs become 1.0 ms.
+	ns := roundToTwoDigits(q.value * nanoseconds[q.unit])
+	for _, unit := range []string{"s", "ms", "µs", "ns"} {
+		if ns >= nanoseconds[unit] {
+			return nanoseconds[q.unit] / nanoseconds[unit], " " + unit
+		}
+	}
+	return 1, " " + q.unit
+}
+
+func roundToTwoDigits(v float64) float64 {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 64) // it parses what it has formatted
 	return rounded
 }
 
-// formatNumber returns v with up to three significant digits, and with blanks between thousands.
+// formatNumber returns v with up to two significant digits, and with blanks between thousands.
 func formatNumber(v float64) string {
-	text := strconv.FormatFloat(roundToThreeDigits(math.Abs(v)), 'f', -1, 64)
+	text := strconv.FormatFloat(roundToTwoDigits(math.Abs(v)), 'f', -1, 64)
 	if !strings.Contains(text, ".") {
 		for i := len(text) - 3; i > 0; i -= 3 {
 			text = text[:i] + " " + text[i:]
@@ -94,7 +120,7 @@ func compare(quotient float64, unit string) (comparison, error) {
 
 	times := strconv.FormatFloat(factor, 'f', 1, 64)
 	if factor >= 9.95 {
-		times = formatNumber(math.Round(factor))
+		times = formatNumber(factor)
 	}
 	if (quotient > 1) == moreIsBetter {
 		return comparison{text: times + " × " + better, factor: factor}, nil

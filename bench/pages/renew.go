@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,41 +14,20 @@ import (
 	"strings"
 )
 
-// A rowsReport is the output of "bench -json". A merge passes its parts on as they are.
+// A rowsReport is the output of "bench -json", or several of them merged. A merge passes the rows on as they are.
 type rowsReport struct {
-	Machine, Options json.RawMessage
-	Took             string
-	Rows             []json.RawMessage
+	Machine machine
+	Options struct{ Quick bool }
+	Rows    []json.RawMessage
 }
 
-// renewRows measures the rows whose names match an expression, and merges them into the kept rows.
-func (m measurement) renewRows(expression, commit string) error {
-	path := filepath.Join(m.to, rowsFile)
-	kept, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-
-	// After a failed trial, bench prints its report all the same, and the page shows the failure.
-	var fresh bytes.Buffer
-	runErr := m.execute(m.rowsStep("-run", expression), &fresh)
-	if fresh.Len() == 0 {
-		return runErr
-	}
-
-	merged, names, err := mergeRows(kept, fresh.Bytes())
-	if err == nil {
-		err = os.WriteFile(path, merged, 0o644)
-	}
-	if err == nil {
-		err = m.recordCommit(commit, names...)
-	}
-	return errors.Join(runErr, err)
-}
-
-// mergeRows returns the kept report with the rows of a fresh one, and the names of those rows. A
-// fresh row replaces its namesake with all sides, since only figures of one run can be compared.
+// mergeRows returns the kept report with the rows of a fresh one, and the names of those rows. The
+// kept report may be empty. A fresh row replaces its namesake with all sides, since only figures of
+// one run can be compared.
 func mergeRows(kept, fresh []byte) (merged []byte, names []string, err error) {
+	if len(kept) == 0 {
+		kept = fresh
+	}
 	var keptRows, freshRows results
 	var report, additions rowsReport
 	err = errors.Join(json.Unmarshal(kept, &keptRows), json.Unmarshal(kept, &report),
@@ -56,19 +36,19 @@ func mergeRows(kept, fresh []byte) (merged []byte, names []string, err error) {
 		return nil, nil, err
 	}
 
-	was, is := keptRows.Machine, freshRows.Machine
+	was, is := &report.Machine, additions.Machine
 	switch {
-	case freshRows.Options.Quick:
+	case additions.Options != report.Options:
 		return nil, nil, errQuick
-	case is.CPU != was.CPU || is.Cores != was.Cores:
-		return nil, nil, fmt.Errorf("the page describes one machine, %s with %d cores, and this is %s with %d: measure everything",
-			was.CPU, was.Cores, is.CPU, is.Cores)
+	case is.String() != was.String():
+		return nil, nil, fmt.Errorf("the kept rows were measured on %v, and this machine has %v: measure the whole file", was, is)
 	}
 
+	// bench reports the disk and the rivals' versions only if a row of that run depends on them.
+	was.Fsync, was.RoundTrip = cmp.Or(was.Fsync, is.Fsync), cmp.Or(was.RoundTrip, is.RoundTrip)
+	was.Modules = mergeVersions(was.Modules, is.Modules)
+
 	for i, row := range freshRows.Rows {
-		if row.Name == realSummaryRow {
-			continue // it covers only the programs of this run
-		}
 		names = append(names, row.Name)
 
 		place := slices.IndexFunc(keptRows.Rows, func(b benchRow) bool { return b.Name == row.Name })

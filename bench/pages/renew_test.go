@@ -16,8 +16,8 @@ const keptRows = `{"Machine": {"CPU": "A", "Cores": 2, "Fsync": "1 ms"}, "Option
 	{"Name": "paged", "What": "old"}]}`
 
 func TestMergeRows(t *testing.T) {
-	merged, names, err := mergeRows([]byte(keptRows), []byte(`{"Machine": {"CPU": "A", "Cores": 2}, "Options": {"N": 3}, "Rows": [
-		{"Name": "real-a", "What": "new"}, {"Name": "real-b", "What": "new"}, {"Name": "real-summary", "What": "new"}]}`))
+	merged, names, err := mergeRows([]byte(keptRows), []byte(`{"Machine": {"CPU": "A", "Cores": 2, "Modules": {"etcd": "v3"}}, "Options": {"N": 3}, "Rows": [
+		{"Name": "real-a", "What": "new"}, {"Name": "real-b", "What": "new"}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,15 +36,22 @@ func TestMergeRows(t *testing.T) {
 	if want := []string{"call old", "real-a new", "paged old", "real-b new"}; !slices.Equal(rows, want) {
 		t.Errorf("the merged rows are %q; want %q", rows, want)
 	}
-	if r.Machine.Fsync != "1 ms" || !strings.Contains(string(merged), `"Verdict": "pass"`) {
-		t.Errorf("the merge has lost a part of the kept report:\n%s", merged)
+	if r.Machine.Fsync != "1 ms" || r.Machine.Modules["etcd"] != "v3" || !strings.Contains(string(merged), `"Verdict": "pass"`) {
+		t.Errorf("the merge has lost a part of a report:\n%s", merged)
+	}
+}
+
+func TestMergeRows_IntoNothing(t *testing.T) {
+	merged, names, err := mergeRows(nil, []byte(keptRows))
+	if err != nil || len(names) != 3 || strings.Count(string(merged), `"old"`) != 3 {
+		t.Errorf("got the rows %q and %v:\n%s", names, err, merged)
 	}
 }
 
 func TestMergeRows_Refuses(t *testing.T) {
 	for fresh, want := range map[string]string{
-		`{"Machine": {"CPU": "B", "Cores": 2}}`:                             "one machine",
-		`{"Machine": {"CPU": "A", "Cores": 8}}`:                             "one machine",
+		`{"Machine": {"CPU": "B", "Cores": 2}}`:                             "measure the whole file",
+		`{"Machine": {"CPU": "A", "Cores": 8}}`:                             "measure the whole file",
 		`{"Machine": {"CPU": "A", "Cores": 2}, "Options": {"Quick": true}}`: "-quick",
 		`{"Machine": `: "JSON",
 	} {

@@ -13,25 +13,37 @@ import (
 )
 
 // results holds the raw outputs of the measurements. Its exported fields are a part of what
-// "bench -json" prints.
+// "bench -json" prints. The zero value has no figures.
 type results struct {
-	Machine struct {
-		Date, CPU, Kernel, Go, Fsync string
-		Cores                        int
-		MemoryGiB                    float64
-		Modules                      map[string]string // path → version
-	}
-	Options struct {
-		N     int // rounds
-		Quick bool
-	}
-	Rows []benchRow
+	Machine machine // of rowsFile
+	Options struct{ Quick bool }
+	Rows    []benchRow // of all files
 
-	batchMachine string // on which the rows of batchFile were measured; empty without them
+	machines map[string]machine     // of batchFile and cloudFile, if they exist
+	texts    map[string]textFigures // by file
+	tables   map[string]string      // by file: see tableFiles
+	commits  map[string]string      // by row or file
+}
 
-	texts   map[string]textFigures // by file
-	tables  map[string]string      // by file: see tableFiles
-	commits map[string]string      // by row or file
+// A machine describes where the rows of one file were measured.
+type machine struct {
+	Date, CPU, Kernel, Go string
+	Cores                 int
+	MemoryGiB             float64
+	Modules               map[string]string // path → version
+	Fsync                 string
+	RoundTrip             string `json:",omitempty"`
+}
+
+// String returns the part of the description that decides whether two machines count as the same.
+func (m machine) String() string { return fmt.Sprintf("%d cores of %s", m.Cores, m.CPU) }
+
+// mergeVersions returns the versions of both maps. Those of newer take precedence.
+func mergeVersions(older, newer map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, older)
+	maps.Copy(all, newer)
+	return all
 }
 
 var errQuick = errors.New("the results are those of -quick, which measures nothing")
@@ -83,7 +95,7 @@ var lineFormats = map[string][]string{
 }
 
 // tableFiles are the files whose programs print a Markdown table, which the page shows as it is.
-var tableFiles = []string{hubMemoryFile, churnFile, stateFilesFile, countingFile, outboxFile, searchFile, rateFile, tenantFile, roundsFile, sweepsFile, costFile, modelFile, backupsFile}
+var tableFiles = []string{hubMemoryFile, stateFilesFile, countingFile, outboxFile, searchFile, tenantFile, costFile, modelFile, backupsFile}
 
 var heirsFormats = []string{
 	`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,
@@ -94,13 +106,12 @@ var fleetFormats = []string{
 	`^(\d+) nodes +(idle) +hubs (?P<hub>\S+) % of a core, the largest (?P<memory>\S+) MiB; a node (?P<node>\S+) %, in a process of its own (?P<single>\S+) %`,
 }
 
-// readResults reads a folder of results. Only the file of the rows must exist, since it describes
+// readResults reads a directory of results. Only the file of the rows must exist, since it describes
 // the machine.
-func readResults(folder fs.FS) (*results, error) {
-	r := &results{texts: map[string]textFigures{}, tables: map[string]string{}}
-	r.Machine.Modules = map[string]string{}
+func readResults(dir fs.FS) (*results, error) {
+	r := &results{machines: map[string]machine{}, texts: map[string]textFigures{}, tables: map[string]string{}}
 
-	data, err := fs.ReadFile(folder, rowsFile)
+	data, err := fs.ReadFile(dir, rowsFile)
 	if err == nil {
 		err = json.Unmarshal(data, r)
 	}
@@ -111,23 +122,25 @@ func readResults(folder fs.FS) (*results, error) {
 		return nil, errQuick
 	}
 
-	versions, err := readPairs(folder, versionsFile)
+	versions, err := readPairs(dir, versionsFile)
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(r.Machine.Modules, versions)
+	r.Machine.Modules = mergeVersions(r.Machine.Modules, versions)
 
-	r.commits, err = readPairs(folder, commitsFile)
+	r.commits, err = readPairs(dir, commitsFile)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := r.addBatchRows(folder); err != nil {
-		return nil, fmt.Errorf("%s: %w", batchFile, err)
+	for _, file := range []string{batchFile, cloudFile} {
+		if err := r.addRows(dir, file); err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
 	}
 
 	for file, formats := range lineFormats {
-		text, err := readOptional(folder, file)
+		text, err := readOptional(dir, file)
 		if err == nil {
 			r.texts[file], err = parseText(text, formats)
 		}
@@ -137,16 +150,34 @@ func readResults(folder fs.FS) (*results, error) {
 	}
 
 	for _, file := range tableFiles {
-		if r.tables[file], err = readOptional(folder, file); err != nil {
+		if r.tables[file], err = readOptional(dir, file); err != nil {
 			return nil, err
 		}
 	}
 	return r, nil
 }
 
+// addRows appends the rows of a further report of bench, if the file exists.
+func (r *results) addRows(dir fs.FS, file string) error {
+	text, err := readOptional(dir, file)
+	if err != nil || text == "" {
+		return err
+	}
+	var report results
+	if err := json.Unmarshal([]byte(text), &report); err != nil {
+		return err
+	}
+	if report.Options.Quick {
+		return errQuick
+	}
+
+	r.Rows, r.machines[file] = append(r.Rows, report.Rows...), report.Machine
+	return nil
+}
+
 // readOptional returns the text of a file, or "" if the file does not exist.
-func readOptional(folder fs.FS, file string) (string, error) {
-	data, err := fs.ReadFile(folder, file)
+func readOptional(dir fs.FS, file string) (string, error) {
+	data, err := fs.ReadFile(dir, file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -154,8 +185,8 @@ func readOptional(folder fs.FS, file string) (string, error) {
 }
 
 // readPairs reads an optional file whose lines are a name, a blank and a value.
-func readPairs(folder fs.FS, file string) (map[string]string, error) {
-	text, err := readOptional(folder, file)
+func readPairs(dir fs.FS, file string) (map[string]string, error) {
+	text, err := readOptional(dir, file)
 	pairs := map[string]string{}
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -199,6 +230,14 @@ func parseText(text string, formats []string) (textFigures, error) {
 	return all, nil
 }
 
+// describe returns bench's description of a row, or its name if the row is missing.
+func (r *results) describe(row string) string {
+	if i := slices.IndexFunc(r.Rows, func(b benchRow) bool { return b.Name == row }); i >= 0 {
+		return r.Rows[i].What
+	}
+	return row
+}
+
 // rowFigure returns the median of one side, in the first line of a row whose description begins with
 // prefix. A row or a side may be missing from a run. A line cannot, so an unknown prefix is an error.
 func (r *results) rowFigure(row, prefix, side string) (quantity, error) {
@@ -214,7 +253,7 @@ func (r *results) rowFigure(row, prefix, side string) (quantity, error) {
 	}
 
 	if v, ok := lines[j].Medians[side]; ok {
-		return quantity{value: v, unit: lines[j].Unit}, nil
+		return quantity{value: v, unit: lines[j].Unit, rounds: lines[j].Trials[side]}, nil
 	}
 	if slices.ContainsFunc(r.Rows[i].Errors, func(e string) bool { return strings.HasPrefix(e, side+":") }) {
 		return quantity{missing: trialFailed}, nil
@@ -224,11 +263,10 @@ func (r *results) rowFigure(row, prefix, side string) (quantity, error) {
 
 // textFigure returns a figure of a file of text. As in rowFigure, only the line may be missing.
 func (r *results) textFigure(file, key, name, unit string) (quantity, error) {
-	lines, ok := r.texts[file]
-	if !ok {
+	if lineFormats[file] == nil {
 		return quantity{}, fmt.Errorf("a measurement has no file %s", file)
 	}
-	figures, ok := lines[key]
+	figures, ok := r.texts[file][key]
 	if !ok {
 		return quantity{missing: notMeasured}, nil
 	}

@@ -12,7 +12,7 @@ const surviveOff = "survive-off"
 // The ratios of other tables are too coarse for it.
 func (p *page) survivalCost(row, what string) (string, error) {
 	on, onErr := p.figure(row, "")
-	off, offErr := p.results.rowFigure(row, "", surviveOff)
+	off, offErr := p.sideFigure(row, "", surviveOff)
 
 	speed := "–"
 	if on.missing == "" && off.missing == "" {
