@@ -125,8 +125,9 @@ func (f *debtFinder) argumentFor(e ast.Expr, via ast.Node) ast.Expr {
 		return e
 	}
 	for _, callee := range f.Callees[call] {
-		if i := slices.Index(slices.Collect(callee.Signature.Params().Variables()), f.Variable(e)); 0 <= i && i < len(call.Args) {
-			return call.Args[i]
+		args := callee.Arguments(call)
+		if i := slices.Index(slices.Collect(callee.Signature.Params().Variables()), f.Variable(e)); 0 <= i && i < len(args) {
+			return args[i]
 		}
 	}
 	return e

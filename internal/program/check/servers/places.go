@@ -113,8 +113,9 @@ func (o *origins) recordOrigins(node ast.Node) {
 			o.recordMade(source.Pointee(o.TypeOf(node)), node)
 		}
 		for _, f := range o.Callees[node] {
-			for i := range min(f.Signature.Params().Len(), len(node.Args)) {
-				o.addSource(f.Signature.Params().At(i), node.Args[i])
+			args := f.Arguments(node)
+			for i := range min(f.Signature.Params().Len(), len(args)) {
+				o.addSource(f.Signature.Params().At(i), args[i])
 			}
 			for i := range f.Signature.Results().Len() {
 				result := f.Signature.Results().At(i)

@@ -16,12 +16,19 @@ type Function struct {
 }
 
 // A Cell is the set of functions and dynamic types that a variable or an expression may hold. Its
-// members are *function and *types.Named; a pointer counts as what it points to. A map, slice or
-// channel has one cell with its elements, and a field has one for all values of its struct.
+// members are *Function, *types.Named and interfaceMethod; a pointer counts as what it points to. A map,
+// slice or channel has one cell with its elements, and a field has one for all values of its struct.
 type Cell struct {
 	members  []any
 	has      map[any]bool
 	watchers []func(member any)
+}
+
+// An interfaceMethod is a method expression of an interface, such as Store.Get. The first argument of
+// each call selects the function.
+type interfaceMethod struct {
+	method *types.Func
+	holder types.Type
 }
 
 // A CallGraph knows what the calls of a program may call, also through variables and interfaces.
@@ -269,9 +276,7 @@ func (g *CallGraph) scan(root ast.Node, signature *types.Signature) {
 				g.add(g.Cell(node), g.reach(node.Body, t, nil))
 			}
 		case *ast.SelectorExpr:
-			if method, ok := g.Object(node).(*types.Func); ok && method.Signature().Recv() != nil {
-				g.bindMethod(g.Cell(node.Sel), method, g.CellOf(node.X), g.TypeOf(node.X), map[*types.Named]bool{})
-			}
+			g.scanSelector(node)
 		case *ast.AssignStmt:
 			for i, target := range node.Lhs {
 				g.assign(g.CellOf(target), g.TypeOf(target), node.Rhs, i)
@@ -300,6 +305,19 @@ func (g *CallGraph) scan(root ast.Node, signature *types.Signature) {
 		case *ast.CallExpr:
 			g.scanCall(node)
 		}
+	}
+}
+
+func (g *CallGraph) scanSelector(selector *ast.SelectorExpr) {
+	method, ok := g.Object(selector).(*types.Func)
+	if !ok || method.Signature().Recv() == nil {
+		return
+	}
+
+	if t := g.TypeOf(selector.X); g.Info.Types[selector.X].IsType() && types.IsInterface(t) {
+		g.add(g.Cell(selector.Sel), interfaceMethod{method, t})
+	} else {
+		g.bindMethod(g.Cell(selector.Sel), method, g.CellOf(selector.X), t, map[*types.Named]bool{})
 	}
 }
 
@@ -405,10 +423,38 @@ func (g *CallGraph) scanCall(call *ast.CallExpr) {
 	}
 
 	g.CellOf(call.Fun).watch(func(member any) {
-		if f, ok := member.(*Function); ok {
+		switch member := member.(type) {
+		case *Function:
+			g.addCall(call, member)
+		case interfaceMethod:
+			g.bindReceiver(call, member)
+		}
+	})
+}
+
+// bindReceiver lets a call run the method of each type that its first argument may hold.
+func (g *CallGraph) bindReceiver(call *ast.CallExpr, m interfaceMethod) {
+	if len(call.Args) == 0 {
+		return
+	}
+
+	receiver, methods := &Cell{}, &Cell{}
+	methods.watch(func(member any) {
+		if f, ok := member.(*Function); ok && !slices.Contains(g.Callees[call], f) {
 			g.addCall(call, f)
 		}
 	})
+	g.assign(receiver, m.holder, call.Args, 0)
+	g.bindMethod(methods, m.method, receiver, m.holder, map[*types.Named]bool{})
+}
+
+// Arguments returns what a call passes for the parameters of f. It omits the receiver that the call of a
+// method expression passes first, unless f is variadic.
+func (f *Function) Arguments(call *ast.CallExpr) []ast.Expr {
+	if s := f.Signature; s.Recv() != nil && !s.Variadic() && len(call.Args) == s.Params().Len()+1 {
+		return call.Args[1:]
+	}
+	return call.Args
 }
 
 // reachServedMethods reaches the methods that a server of the standard library calls.
@@ -428,13 +474,14 @@ func (g *CallGraph) addCall(call *ast.CallExpr, f *Function) {
 	f.Callers = append(f.Callers, call)
 
 	params := slices.Collect(f.Signature.Params().Variables())
-	count := len(call.Args)
-	if count == 1 && Is[*types.Tuple](g.TypeOf(call.Args[0])) {
+	args := f.Arguments(call)
+	count := len(args)
+	if count == 1 && Is[*types.Tuple](g.TypeOf(args[0])) {
 		count = len(params)
 	}
 	for i := 0; i < count && len(params) > 0; i++ {
 		param := params[min(i, len(params)-1)]
-		g.assign(g.Cell(param), param.Type(), call.Args, i)
+		g.assign(g.Cell(param), param.Type(), args, i)
 	}
 
 	for i := range f.Signature.Results().Len() {
