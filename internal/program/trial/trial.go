@@ -81,7 +81,8 @@ type Config struct {
 	Explain func([]witness.Change) []string
 	Strict  bool
 
-	IsLenient bool // tests that prove nothing count as passed
+	// If OnUnproven is set, tests that prove nothing count as passed, and it is called with the reason.
+	OnUnproven func(why string)
 
 	Signals <-chan os.Signal // the first ends the trial
 

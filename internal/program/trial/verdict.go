@@ -93,7 +93,10 @@ func (t *trial) judge(exit int, cause error) int {
 	case t.Strict && t.whyBlind() != nil:
 		t.printf("FAIL: the command has succeeded, but the private memory of a copy is unknown")
 		exit = ExitUnproven
-	case doubt != "" && !t.IsLenient:
+	case doubt != "" && t.OnUnproven != nil:
+		t.OnUnproven(doubt)
+		return 0
+	case doubt != "":
 		t.printf("FAIL: the command has succeeded, but that proves nothing: %s", doubt)
 		exit = ExitUnproven
 	default:
@@ -134,7 +137,7 @@ func (t *trial) countUsed() int {
 
 // whyUnproven returns why passed tests would say nothing about copies, or "".
 func (t *trial) whyUnproven() string {
-	const remedy = "let them reconnect, or use the fault cut if they do so after a break"
+	const remedy = "let them reconnect, or use `distgear run -faults cut` if they do so after a break"
 	missing := slices.IndexFunc(t.Faults, func(kind Kind) bool { return !slices.Contains(t.faults[:t.tested], kind) })
 
 	switch used := t.countUsed(); {

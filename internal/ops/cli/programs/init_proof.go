@@ -43,6 +43,7 @@ type proof struct {
 	hasServed        bool // the copies have begun to serve
 
 	failure string   // a clause; empty if the copies have passed
+	doubt   string   // why the passed tests prove nothing, or empty
 	log     *copyLog // of the last trial
 	caches  []string // the entries of accept for the changes that are taken for no state
 }
@@ -321,7 +322,9 @@ func (p *prover) tryFaults(ctx context.Context, config trial.Config, result *pro
 		return err
 	}
 	config.Faults, config.Seed = []trial.Kind{trial.Kill, trial.Stop}, proofSeed
-	config.IsLenient = true // tests that keep their connections meet no fault, and that is no failure of the settings
+
+	// Tests that keep their connections meet no fault, and that is no failure of the settings.
+	config.OnUnproven = func(why string) { result.doubt = why }
 
 	switch exit, err := trial.Run(ctx, config); {
 	case ctx.Err() != nil:
@@ -403,6 +406,8 @@ func (p proof) String() string {
 		return "These settings have failed their trial: " + p.failure + "."
 	case !p.hasTests:
 		return "With these settings, two copies have joined and failed over. The roots are unverified, because there were no requests: give init a command with -test."
+	case p.doubt != "":
+		return "These settings are unverified. Two copies have joined and failed over, and the tests have passed, but that proves nothing: " + p.doubt + "."
 	}
 	return "With these settings, two copies have joined, passed the tests and failed over. State that the tests do not change is known from the source only."
 }
