@@ -34,7 +34,7 @@ type stateVerdict struct {
 	What    string   `json:"what"`
 	Reasons []string `json:"reasons,omitempty"`
 
-	Warnings []string `json:"warnings,omitempty"` // of a compatible build: what its first copy would say
+	Warnings []string `json:"warnings,omitempty"` // what the first copy of a compatible build would say, or that the name was a guess
 }
 
 // wantsComparison reports whether the flags ask for one. A hub in the environment alone does not: a check of
@@ -89,6 +89,7 @@ func (a *app) compareWithState(ctx context.Context, args goArgs, s *settings.Set
 }
 
 func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary string) (stateVerdict, error) {
+	isNamed := s.State != ""
 	variables := []string{protocol.EnvCompare + "=1", nameState(s, filepath.Base(binary))}
 	v := stateVerdict{Name: s.State}
 	h, err := newStateHub(s, binary, a.Errs)
@@ -105,6 +106,9 @@ func (a *app) runComparison(ctx context.Context, s *settings.Settings, binary st
 	switch state := fmt.Sprintf("state %q at %s", s.State, address.Redact(s.Hub)); {
 	case errors.Is(err, relay.ErrNoState):
 		v.Kind, v.What = "new", "there is no "+state+" yet, and this build would create it"
+		if !isNamed {
+			v.Warnings = []string{"nothing was compared; if your copies set DISTGEAR_STATE, give that name with -name"}
+		}
 	case err != nil:
 		return v, err
 	case exit == 0:
