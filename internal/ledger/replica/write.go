@@ -28,7 +28,8 @@ type writerState struct {
 	tickNow  int64     // of the last tick
 	due      *time.Timer
 
-	lastResumed bool // the last round was a resumedRound
+	lastResumed bool          // the last round was a resumedRound
+	appendTime  time.Duration // of the last round that was acknowledged
 
 	snapshot        *snapshotWriter // the snapshot that is being written
 	nextSnapshotAt  uint64          // no snapshot begins before this tick
@@ -42,16 +43,17 @@ type writerState struct {
 
 // sentRecord is a record in flight to the log.
 type sentRecord struct {
-	buf      []byte
-	kind     kind
-	index    uint64
-	now      int64
-	release  Release
-	n        int    // entries
-	sent     uint64 // the tick at which it was sent
-	sentAt   time.Time
-	seq      uint64          // 0 until it is acknowledged
-	snapshot *snapshotWriter // set if the record is a piece
+	buf       []byte
+	kind      kind
+	index     uint64
+	now       int64
+	release   Release
+	n         int    // entries
+	sent      uint64 // the tick at which it was sent
+	sentAt    time.Time
+	applyTime time.Duration   // of a round
+	seq       uint64          // 0 until it is acknowledged
+	snapshot  *snapshotWriter // set if the record is a piece
 }
 
 // ack is the answer to an append.
@@ -327,7 +329,8 @@ func (l *Ledger) commitFirst() {
 	l.purgePoints.add(f.seq, len(f.buf), l.cfg.purgeStep)
 
 	if f.kind == kindRound {
-		l.syncTimes.Add(time.Since(f.sentAt), 1)
+		l.appendTime = time.Since(f.sentAt)
+		l.syncTimes.Add(l.appendTime, 1)
 		l.unreleased.Add(1)
 		l.releases <- storedRound{f.release, f.n} // does not block; see canSend
 	}
@@ -385,8 +388,9 @@ func (l *Ledger) sendNext() bool {
 	}
 	l.lastNow, l.roundSincePiece = now, true
 	c.buf = l.applyRound(now, c.buf)
-	l.replayTime += time.Since(began)
-	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, release: l.cfg.State.Cut()})
+	applyTime := time.Since(began)
+	l.replayTime += applyTime
+	l.sendRecord(&sentRecord{buf: c.buf, kind: kindRound, now: now, n: c.n, applyTime: applyTime, release: l.cfg.State.Cut()})
 
 	if l.snapshotDue() {
 		l.prepareSnapshot()
@@ -395,19 +399,41 @@ func (l *Ledger) sendNext() bool {
 }
 
 // shouldBatch reports whether the pending round should wait for more entries or for the ack of the
-// latest round, whichever comes first. A smaller round after that one would cost a sync of its own
-// and not be stored much earlier (group commit; DeWitt et al., Implementation Techniques for Main
-// Memory Database Systems, 1984, §5.2). A log in the memory of one server gains nothing by waiting.
-// It is called with submitMu held.
+// latest round, whichever comes first. It is called with submitMu held.
 func (l *Ledger) shouldBatch() bool {
 	l.wakeAtBytes = 0
-	if l.cfg.Memory && l.cfg.Replicas <= 1 {
-		return false
-	}
-	if n := len(l.inFlight); n > 0 && l.inFlight[n-1].kind == kindRound && len(l.pending) == 1 && len(l.pending[0].buf) < len(l.inFlight[n-1].buf) {
-		l.wakeAtBytes = len(l.inFlight[n-1].buf)
+	if size := l.batchBytes(); len(l.pending) == 1 && len(l.pending[0].buf) < size {
+		l.wakeAtBytes = size
 	}
 	return l.wakeAtBytes > 0
+}
+
+// syncDominates is how many times longer than applying a round its append must take, so that the next
+// round always waits for it.
+const syncDominates = 8
+
+// batchBytes returns the size at which a round is worth sending before the latest one is acknowledged.
+func (l *Ledger) batchBytes() int {
+	if len(l.inFlight) == 0 {
+		return 0
+	}
+	latest := l.inFlight[len(l.inFlight)-1]
+
+	switch {
+	case latest.kind != kindRound:
+		return 0
+	case l.cfg.Memory && l.cfg.Replicas <= 1:
+		return 0 // a log in the memory of one server gains nothing by waiting
+	case l.cfg.Eager && l.appendTime > syncDominates*latest.applyTime:
+		// The hub's own server syncs one record after another. An early round only saves the time to
+		// apply it, while all entries that miss it wait for one more sync. With replicas or a remote
+		// server, appends overlap, and waiting would lower the throughput.
+		return maxRound
+	}
+
+	// A smaller round would cost a sync of its own and not be stored much earlier (group commit; DeWitt
+	// et al., Implementation Techniques for Main Memory Database Systems, 1984, §5.2).
+	return len(latest.buf)
 }
 
 // nextDue returns the ledger time of the next tick, or 0. With several replicas the writer ticks at
