@@ -61,10 +61,10 @@ func leftOut(row, side string) string {
 		}
 	case dask:
 		if exec.Command("python3", "-c", "import distributed").Run() != nil {
-			return "Dask is not installed (see README.md)"
+			return "Dask is not installed (see methods/machines.md)"
 		}
 	case "dbos", "goworkflows", "temporal":
-		return "not of this module (see README.md)"
+		return "not of this module (see methods/durable.md)"
 	}
 	if strings.HasPrefix(row, "shared-takeover-") && row != "shared-takeover-hub" {
 		return "ten seconds, for the code of shared-takeover-hub once more: go run . -quick -run takeover"
@@ -153,7 +153,7 @@ func TestRows_ThePagesNameOnlyRowsThatExist(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	all, use := slices.Concat(rows(), ofPrograms, []row{{Name: realSummary}}), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
+	all, use := slices.Concat(rows(), cloudRows(), ofPrograms, []row{{Name: realSummary}}), regexp.MustCompile(`\{\{(?:row\w*|figure) "([^"]*)"`)
 	for _, name := range templates {
 		text, err := os.ReadFile(name)
 		if err != nil {

@@ -29,7 +29,7 @@ type shopper struct {
 
 func (l shopLoad) measure(s *shopSite, sp spec, o options) (map[string]float64, error) {
 	shoppers, err := l.prepare(s, sp, o)
-	if err == nil && sp.Side == "distgear" {
+	if err == nil && sp.Side == "distgear" && !sp.Three {
 		_, err = s.store.Ask("run") // starts the hub's profile
 	}
 	if err != nil {

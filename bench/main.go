@@ -26,6 +26,7 @@
 //
 //   - rows.go, sharedrows.go, execrows.go, programrows.go: the rows, with their sizes and targets
 //   - threerows.go: rows of durable work again, with three servers
+//   - cloudrows.go: the same, with the slow syncs and round trips of package cloud
 //   - trials.go, sharedtrials.go, exectrials.go, programtrials.go: the trials of those rows
 //   - realrows.go, realtrials.go: programs that others wrote, and the figures that sum them up
 //   - batchrows.go, batchtrials.go, batchmembers.go: those that are batch jobs, with members that start separately
@@ -74,6 +75,7 @@ type options struct {
 	Server string   // "plain" or "hub": the server that the plain NATS side talks to
 
 	Batch bool `json:",omitempty"` // the rows of the batch jobs, in place of all others
+	Cloud bool `json:",omitempty"` // the rows with a cloud's disks and zones, in place of all others
 	Kills int  `json:"-"`          // for each batch job
 
 	Profile string       `json:"-"` // folder for profiles; empty means none
@@ -98,6 +100,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 		return nil
 	})
 	fs.BoolVar(&o.Batch, "batch", false, "run the rows of the batch jobs, in place of all others")
+	fs.BoolVar(&o.Cloud, "cloud", false, "run the rows with slow syncs and round trips, in place of all others; needs root, and ignores -dir")
 	fs.IntVar(&o.Kills, "kills", 20, "`number` of members to kill under each batch job")
 	fs.StringVar(&o.Dir, "dir", os.TempDir(), "`folder` on a disk, for what is to be durable")
 	fs.StringVar(&o.Hub, "hub", "own", "the process that hosts the NATS server, for both sides alike: `own|caller`")
@@ -116,11 +119,17 @@ func run(args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 
-	listed, err := realRows(o)
-	if err != nil {
-		return err
+	if o.Cloud && os.Getenv(inCloudVar) == "" {
+		return runInCloud(args, o, stdout, stderr)
 	}
-	if !o.Batch {
+
+	listed, err := realRows(o)
+	switch {
+	case err != nil:
+		return err
+	case o.Cloud:
+		listed, o.Dir = cloudRows(), cloudDir
+	case !o.Batch:
 		listed = append(rows(), listed...)
 	}
 
@@ -135,7 +144,7 @@ func run(args []string, stdout, stderr io.Writer) error {
 			continue
 		}
 		if m.Fsync == "" && onDisk(r.Name) && !o.Quick {
-			m.Fsync = measureFsync(o.Dir)
+			m.Fsync, m.RoundTrip = measureFsync(o.Dir), measureRoundTrip()
 			m.addRivalVersions()
 		}
 		results = append(results, r.measure(o, stderr))
@@ -169,6 +178,9 @@ func (o options) check() error {
 	}
 	if o.Server == "hub" && o.Hub == "caller" {
 		return fmt.Errorf("-server hub needs -hub own")
+	}
+	if o.Batch && o.Cloud {
+		return fmt.Errorf("give -batch or -cloud, not both")
 	}
 	if o.Batch && o.Kills < 1 {
 		return fmt.Errorf("-kills is at least 1")

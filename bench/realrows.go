@@ -25,7 +25,7 @@ const (
 	mostSlowDown    = 1.15 // the time of any program, against plain Go on one
 )
 
-// A realProgram is an entry of the file programs.json. README.md describes the exported fields.
+// A realProgram is an entry of the file programs.json. methods/real-programs.md describes the exported fields.
 type realProgram struct {
 	Name, What   string
 	Dir, Package string

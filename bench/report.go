@@ -36,6 +36,7 @@ type machine struct {
 	Modules               map[string]string // path → version
 	Before, After         string            // load averages
 	Fsync                 string            // time to write and sync 400 B in -dir; empty if no row needs it
+	RoundTrip             string            // over loopback; empty if Fsync is
 }
 
 func thisMachine() machine {
@@ -132,7 +133,7 @@ func (r report) markdown(w io.Writer) error {
 	fmt.Fprintf(&b, "\n\nRounds: %d, sides alternating. NATS server %s, for DistGear and NATS alike; plain NATS uses a server %s. Load average before: %s; after: %s. Took %s.\n",
 		r.Options.N, place, server, m.Before, m.After, r.Took)
 	if m.Fsync != "" {
-		fmt.Fprintf(&b, "\n400 B written and synced in %s: %s.\n", r.Options.Dir, m.Fsync)
+		fmt.Fprintf(&b, "\n400 B written and synced in %s: %s. A round trip: %s.\n", r.Options.Dir, m.Fsync, m.RoundTrip)
 	}
 	if r.Options.Quick {
 		b.WriteString("\n**-quick: these figures measure nothing.**\n")
@@ -162,7 +163,7 @@ func (r report) markdown(w io.Writer) error {
 var tables = map[string][]string{
 	"": {"nats", "grpc"}, "shared-": {"etcd", "redsync", "go"}, "program-": {"go"}, scalePrefix: {dask}, survivalPrefix: {surviveOff, dask}, realPrefix: {goOnOne, "go"}, "three-": {oneHub, "etcd", "jetstream"},
 	"exec-alone-": {"pond", "ants"}, "exec-fast": {"asynq", "asynq-memory", "river"}, "exec-durable": {"asynq", "asynq-memory", "river"}, "durable-": {"dbos", "goworkflows", "temporal"},
-	copiesPrefix: {"redis", "go"},
+	copiesPrefix: {"redis", "go"}, cloudPrefix: {"etcd", "dbos", "redis"},
 }
 
 // titles maps each side to its column heading.

@@ -154,7 +154,7 @@ func (r poolRun) measureCPU(pool, hub *proc.Child) (map[string]float64, error) {
 
 func (r poolRun) measureDask(o options) (map[string]float64, error) {
 	cmd := exec.Command(o.programs.python(), "scale/dask_pool.py", strconv.Itoa(r.processes), fmt.Sprint(scaleTask.Seconds()))
-	pool, err := proc.Start(cmd, "Dask (see README.md)")
+	pool, err := proc.Start(cmd, "Dask (see methods/machines.md)")
 	if err != nil {
 		return nil, err
 	}

@@ -44,15 +44,10 @@ func startTestbed(sp spec, o options, durable bool, roles ...string) (s *testbed
 		}
 	}()
 
-	if durable && !o.Quick && inMemory(s.dir) {
+	if durable && !o.Quick && !o.Cloud && inMemory(s.dir) {
 		return nil, fmt.Errorf("%s is in memory: name a folder on a disk with -dir", o.Dir)
 	}
-	if sp.Three {
-		sp.URL, err = s.startThree(sp, o)
-	} else {
-		sp.URL, err = s.startOne(sp, o, durable)
-	}
-	if err != nil {
+	if sp.URL, err = s.startServers(sp, o, durable); err != nil {
 		return nil, err
 	}
 
@@ -73,6 +68,15 @@ func startTestbed(sp spec, o options, durable bool, roles ...string) (s *testbed
 		_, err = s.hub.Ask("run") // starts the hub's CPU profile
 	}
 	return s, err
+}
+
+// startServers starts the servers of a side, and returns the addresses for their clients.
+func (s *testbed) startServers(sp spec, o options, durable bool) (urls string, err error) {
+	// PostgreSQL and Redis have a primary, whose process starts the two replicas.
+	if sp.Three && sp.Side != "dbos" && sp.Side != "redis" {
+		return s.startThree(sp, o)
+	}
+	return s.startOne(sp, o, durable)
 }
 
 // startOne starts a single server and returns its address.

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/distgear/distgear/bench/cloud"
 	"github.com/distgear/distgear/bench/proc"
 )
 
@@ -78,7 +79,10 @@ func (p *programs) buildShopRelease(side, name, moreSettings string, insertions 
 // A shopSite is the servers of one side, and their store: a hub or Redis, which syncs each write to disk.
 type shopSite struct {
 	side, dir string
-	store     *proc.Child // nil for plain Go
+	storage   testbed     // the hubs or Redis; empty for plain Go
+	store     *proc.Child // the only hub, or Redis; nil for plain Go and for three hubs
+	storeURL  string
+	three     bool // the store has three servers
 	servers   []*shopServer
 
 	mu      sync.Mutex
@@ -94,17 +98,19 @@ type shopServer struct {
 // withShopSite returns a trial that calls measure with a site that has no server yet.
 func withShopSite(measure func(*shopSite, spec, options) (map[string]float64, error)) func(spec, options) (map[string]float64, error) {
 	return func(sp spec, o options) (_ map[string]float64, err error) {
-		s := &shopSite{side: sp.Side}
+		s := &shopSite{side: sp.Side, three: sp.Three}
 		if s.dir, err = os.MkdirTemp(o.Dir, "distgear-bench-"); err != nil {
 			return nil, err
 		}
 		defer s.stop()
 
 		if sp.Side != "go" {
-			s.store, err = o.programs.startChild(spec{Side: sp.Side, Role: "hub", Row: sp.Row, Dir: s.dir, Profile: sp.Profile})
+			s.storage.dir = s.dir
+			s.storeURL, err = s.storage.startServers(spec{Side: sp.Side, Row: sp.Row, Three: sp.Three, Profile: sp.Profile}, o, true)
 			if err != nil {
 				return nil, err
 			}
+			s.store = s.storage.hub
 		}
 		return measure(s, sp, o)
 	}
@@ -117,9 +123,7 @@ func (s *shopSite) stop() {
 	for _, server := range s.servers {
 		server.stop()
 	}
-	if s.store != nil {
-		s.store.Stop()
-	}
+	s.storage.stop()
 	os.RemoveAll(s.dir)
 }
 
@@ -141,18 +145,24 @@ func (s *shopSite) startServer(bin string, env ...string) (*shopServer, error) {
 		return nil, err
 	}
 
-	cmd := exec.Command(bin, addresses[0])
+	// Only the way to the store is slow in the rows of cloudRows, not the way from the client.
+	address := strings.Replace(addresses[0], "127.0.0.1", cloud.Nearby, 1)
+
+	cmd := exec.Command(bin, address)
 	cmd.Env, cmd.Stderr = append(proc.CleanEnv(), env...), os.Stderr
 	switch s.side {
 	case "distgear":
-		cmd.Env = append(cmd.Env, "DISTGEAR_HUB="+s.store.Ready.URL)
+		cmd.Env = append(cmd.Env, "DISTGEAR_HUB="+s.storeURL)
 	case "redis":
-		cmd.Args = append(cmd.Args, s.store.Ready.URL)
+		cmd.Args = append(cmd.Args, s.storeURL)
+		if s.three {
+			cmd.Args = append(cmd.Args, "replicated")
+		}
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	server := &shopServer{cmd: cmd, address: addresses[0]}
+	server := &shopServer{cmd: cmd, address: address}
 	s.servers = append(s.servers, server)
 
 	for end := time.Now().Add(shopTimeout); ; time.Sleep(2 * time.Millisecond) {

@@ -23,63 +23,104 @@ import (
 // Start runs PostgreSQL as a child process, in an empty folder and on a loopback port. It has its defaults (fsync
 // and synchronous_commit on), except for settings, each of which is "name=value".
 func Start(dir string, settings ...string) (url string, stop func(), err error) {
-	bin, err := proc.Postgres()
-	if err != nil {
-		return "", nil, err
-	}
-	at, err := proc.FreeAddresses(context.Background(), 1)
-	if err != nil {
-		return "", nil, err
-	}
-	_, port, err := net.SplitHostPort(at[0])
-	if err != nil {
-		return "", nil, err
-	}
+	return start(dir, 0, settings)
+}
 
-	attr := &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
+// StartReplicated is Start with two standbys. A commit waits until the primary and one of them have synced it.
+func StartReplicated(dir string, settings ...string) (url string, stop func(), err error) {
+	return start(dir, 2, append(settings, "synchronous_standby_names=ANY 1 (*)"))
+}
+
+// A site is the servers in one directory.
+type site struct {
+	dir, bin string
+	attr     *syscall.SysProcAttr
+	servers  []*exec.Cmd
+}
+
+func start(dir string, standbys int, settings []string) (url string, stop func(), err error) {
+	s := &site{dir: dir, attr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}}
+	if s.bin, err = proc.Postgres(); err != nil {
+		return "", nil, err
+	}
 	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
-		if attr.Credential, err = postgresUser(dir); err != nil {
+		if s.attr.Credential, err = postgresUser(dir); err != nil {
 			return "", nil, err
 		}
 	}
-	var log bytes.Buffer
-	command := func(name string, args ...string) *exec.Cmd {
-		cmd := exec.Command(filepath.Join(bin, name), args...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = dir, &log, &log, attr
-		return cmd
+	defer func() {
+		if err != nil {
+			s.stop()
+		}
+	}()
+
+	if out, err := s.command("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--pgdata=data").CombinedOutput(); err != nil {
+		return "", nil, fmt.Errorf("initdb: %w\n%s", err, out)
+	}
+	if url, err = s.serve("data", settings); err != nil {
+		return "", nil, err
 	}
 
-	data := filepath.Join(dir, "data")
-	if err := command("initdb", "--no-sync", "--auth=trust", "--username=bench", "--encoding=UTF8", "--pgdata="+data).Run(); err != nil {
-		return "", nil, fmt.Errorf("initdb: %w\n%s", err, log.Bytes())
+	for i := range standbys {
+		data := fmt.Sprint("standby", i)
+		if out, err := s.command("pg_basebackup", "--no-sync", "--checkpoint=fast", "--write-recovery-conf", "--dbname="+url, "--pgdata="+data).CombinedOutput(); err != nil {
+			return "", nil, fmt.Errorf("pg_basebackup: %w\n%s", err, out)
+		}
+		if _, err := s.serve(data, settings); err != nil {
+			return "", nil, err
+		}
+	}
+	return url, s.stop, nil
+}
+
+func (s *site) command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(s.bin, name), args...)
+	cmd.Dir, cmd.SysProcAttr = s.dir, s.attr
+	return cmd
+}
+
+// serve starts a server on a data directory, and waits until it accepts connections.
+func (s *site) serve(data string, settings []string) (url string, err error) {
+	at, err := proc.FreeAddresses(context.Background(), 1)
+	if err != nil {
+		return "", err
+	}
+	_, port, err := net.SplitHostPort(at[0])
+	if err != nil {
+		return "", err
 	}
 
 	args := []string{"-D", data, "-p", port, "-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="}
 	for _, setting := range settings {
 		args = append(args, "-c", setting)
 	}
-	cmd := command("postgres", args...)
+	var log bytes.Buffer
+	cmd := s.command("postgres", args...)
+	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
-		return "", nil, err
+		return "", err
 	}
-	stop = func() {
-		cmd.Process.Signal(syscall.SIGQUIT) // its data is discarded
-		cmd.Wait()
-	}
+	s.servers = append(s.servers, cmd)
 
 	url = "postgres://bench@127.0.0.1:" + port + "/postgres?sslmode=disable"
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		c, err := pgx.Connect(context.Background(), url)
 		if err == nil {
-			c.Close(context.Background())
-			break
+			return url, c.Close(context.Background())
 		}
 		if time.Now().After(end) {
-			stop()
-			return "", nil, fmt.Errorf("PostgreSQL: %w\n%s", err, log.Bytes())
+			s.stop() // the log is complete only then
+			return "", fmt.Errorf("PostgreSQL: %w\n%s", err, log.Bytes())
 		}
 	}
-	return url, stop, nil
+}
+
+func (s *site) stop() {
+	for _, server := range s.servers {
+		server.Process.Signal(syscall.SIGQUIT) // its data is discarded
+		server.Wait()
+	}
+	s.servers = nil
 }
 
 // postgresUser gives dir to the user that Debian's package creates, and returns that user's IDs.

@@ -10,7 +10,8 @@ import (
 // Postgres returns the folder of PostgreSQL's programs. Debian keeps initdb out of PATH.
 func Postgres() (string, error) {
 	if p, err := exec.LookPath("initdb"); err == nil {
-		return filepath.Dir(p), nil
+		p, err = filepath.EvalSymlinks(p) // a link in PATH may lack the other programs beside it
+		return filepath.Dir(p), err
 	}
 
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")

@@ -1,10 +1,13 @@
 // Command redisshop is the sessions and carts of examples/unchanged/shop, kept in Redis. Each request costs one
 // round trip on a pooled connection, and takes no lock.
 //
-//	redisshop ADDRESS ADDRESS-OF-REDIS
+//	redisshop ADDRESS ADDRESS-OF-REDIS [replicated]
+//
+// With "replicated", a write also waits until a replica has synced it, which needs Redis 7.2.
 package main
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"log"
@@ -24,11 +27,15 @@ redis.call('HINCRBY', KEYS[1], ARGV[1], 1)
 return redis.call('HGETALL', KEYS[1])`
 
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("usage: redisshop ADDRESS ADDRESS-OF-REDIS")
+	if len(os.Args) < 3 {
+		log.Fatal("usage: redisshop ADDRESS ADDRESS-OF-REDIS [replicated]")
 	}
 	store := redis.NewClient(&redis.Options{Addr: os.Args[2], PoolSize: 64}) // no client waits for a connection
 	add := redis.NewScript(addToCart)
+	if err := add.Load(context.Background(), store).Err(); err != nil {
+		log.Fatal(err)
+	}
+	replicated := len(os.Args) > 3
 
 	http.HandleFunc("POST /session", func(w http.ResponseWriter, r *http.Request) {
 		id := rand.Text()
@@ -47,7 +54,18 @@ func main() {
 		return pairs, err
 	}))
 	http.HandleFunc("POST /cart/{product}", withSession(func(id string, r *http.Request) ([]string, error) {
-		return add.Run(r.Context(), store, []string{id}, r.PathValue("product")).StringSlice()
+		commands := store.Pipeline()
+		cart := add.EvalSha(r.Context(), commands, []string{id}, r.PathValue("product"))
+		if replicated {
+			// A replica responds to the primary's first question before it syncs, and then reports nothing for
+			// up to a second. WAIT uses up that response, so that WAITAOF asks again.
+			commands.Do(r.Context(), "WAIT", 1, 0)
+			commands.Do(r.Context(), "WAITAOF", 1, 1, 0) // on this server and one replica, without a timeout
+		}
+		if _, err := commands.Exec(r.Context()); err != nil {
+			return nil, err
+		}
+		return cart.StringSlice()
 	}))
 	log.Fatal(http.ListenAndServe(os.Args[1], nil))
 }

@@ -31,7 +31,11 @@ func newRole(sp proc.Spec) (*proc.Role, error) {
 	case "asynq caller", "asynq-memory caller":
 		return asynqCaller(sp)
 	case "river hub", "dbos hub":
-		address, stop, err := pgserver.Start(sp.Dir)
+		start := pgserver.Start
+		if sp.Three {
+			start = pgserver.StartReplicated
+		}
+		address, stop, err := start(sp.Dir)
 		return &proc.Role{Ready: proc.Reply{URL: address}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stop}, err
 	case "river caller":
 		return riverCaller(sp)

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"os"
 	"os/exec"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/bench/proc"
@@ -14,25 +17,59 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// redisServer runs redis-server as a child process on a loopback port. It syncs each write for the
-// sides "asynq" and "redis", and keeps its data in memory for the others.
-func redisServer(sp proc.Spec) (*proc.Role, error) {
-	u, err := freeURL()
+// redisServer runs redis-server as a child process on a loopback port, with two replicas if sp.Three
+// is set. It syncs each write for the sides "asynq" and "redis", and keeps its data in memory for the others.
+func redisServer(sp proc.Spec) (_ *proc.Role, err error) {
+	var stops []func()
+	stopAll := func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+	defer func() {
+		if err != nil {
+			stopAll()
+		}
+	}()
+
+	flags := []string{"--save", "", "--appendfsync", "always", "--repl-diskless-sync-delay", "0"}
+	if sp.Side == "asynq" || sp.Side == "redis" {
+		flags = append(flags, "--appendonly", "yes")
+	}
+	primary, stop, err := startRedis(sp.Dir, "role:master", flags)
 	if err != nil {
 		return nil, err
 	}
+	stops = append(stops, stop)
+
+	for i := 0; sp.Three && i < 2; i++ {
+		_, stop, err := startRedis(sp.Dir, "master_link_status:up", append(flags, "--replicaof", primary.Hostname(), primary.Port()))
+		if err != nil {
+			return nil, err
+		}
+		stops = append(stops, stop)
+	}
+	return &proc.Role{Ready: proc.Reply{URL: primary.Host}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stopAll}, nil
+}
+
+// startRedis runs one server in a new directory below parent, and waits until its INFO has the line ready.
+func startRedis(parent, ready string, flags []string) (_ url.URL, stop func(), err error) {
+	u, err := freeURL()
+	if err != nil {
+		return u, nil, err
+	}
+	dir, err := os.MkdirTemp(parent, "redis")
+	if err != nil {
+		return u, nil, err
+	}
 
 	var log bytes.Buffer
-	appendOnly := "no"
-	if sp.Side == "asynq" || sp.Side == "redis" {
-		appendOnly = "yes"
-	}
-	cmd := exec.Command("redis-server", "--bind", "127.0.0.1", "--port", u.Port(), "--save", "", "--appendonly", appendOnly, "--appendfsync", "always", "--dir", sp.Dir)
+	cmd := exec.Command("redis-server", append([]string{"--bind", "127.0.0.1", "--port", u.Port(), "--dir", dir}, flags...)...)
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("%w: is it installed? (apt-get install redis-server)", err)
+		return u, nil, fmt.Errorf("%w: is it installed? (apt-get install redis-server)", err)
 	}
-	stop := func() {
+	stop = func() {
 		cmd.Process.Kill() // its data is discarded
 		cmd.Wait()
 	}
@@ -40,15 +77,15 @@ func redisServer(sp proc.Spec) (*proc.Role, error) {
 	c := redis.NewClient(&redis.Options{Addr: u.Host})
 	defer c.Close()
 	for end := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		if err = c.Ping(context.Background()).Err(); err == nil {
-			break
+		info, err := c.Info(context.Background(), "replication").Result()
+		if strings.Contains(info, ready) {
+			return u, stop, nil
 		}
 		if time.Now().After(end) {
 			stop()
-			return nil, fmt.Errorf("redis-server: %w\n%s", err, log.Bytes())
+			return u, nil, errors.Join(err, fmt.Errorf("redis-server does not report %s:\n%s", ready, log.Bytes()))
 		}
 	}
-	return &proc.Role{Ready: proc.Reply{URL: u.Host}, Answers: map[string]func(string) (proc.Reply, error){}, Stop: stop}, nil
 }
 
 // redisCaller locks with redsync's default options. When redsync gives up, the caller tries again,

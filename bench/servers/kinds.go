@@ -52,7 +52,7 @@ const (
 	mqttGreeting = "\x10\x0d\x00\x04MQTT\x04\x02\x00\x3c\x00\x01g" // CONNECT of the client "g"
 )
 
-// kinds returns the servers by name. README.md says which programs they are.
+// kinds returns the servers by name. methods/real-servers.md says which programs they are.
 func kinds() map[string]kind {
 	scribble := webKind(8080, newLobbies)
 	scribble.env = []string{"LOBBY_CLEANUP_INTERVAL=24h"} // it would remove the lobbies without players

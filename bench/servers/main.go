@@ -8,7 +8,7 @@
 // It prints a verdict for each phase, and exits with 1 if one is wrong, and with 2 if it could not judge.
 // The kinds faults, handover, takeover, rounds and broadcast are measurements, whose server is specimen/.
 // The measurements inheriting and owing take no server, and build debtor/ themselves.
-// It needs Linux, iproute2, and root or user namespaces. See ../README.md.
+// It needs Linux, iproute2, and root or user namespaces. See ../methods/real-servers.md.
 package main
 
 import (
