@@ -82,7 +82,7 @@ func TestSSHD_Jobs(t *testing.T) {
 
 		l.sh("ip -n ${NS}home route add blackhole 10.77.1.2/32")
 		attached.await("host b: it has been silent")
-		l.start(t, "distgear jobs show a/long").expect(0, "running", "absent     b: ")
+		l.start(t, "distgear jobs show a/long").expect(0, "running", "directory  /", "absent     b: ")
 		l.sh("ip -n ${NS}home route delete blackhole 10.77.1.2/32")
 		awaitTask("a cut")
 

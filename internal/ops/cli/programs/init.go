@@ -311,7 +311,7 @@ func formatPlan(plan *check.Plan, result proof, dir string, earlier []byte) stri
 	}
 	if len(plan.Roots) > 0 {
 		text.WriteString("\n")
-		writeComment(&text, "", "Every map of the state that is not hidden shows its keys to anyone with the right look, also a library's map of sessions. "+
+		writeComment(&text, "", "Anyone with the `look` right can see the keys of every map that is not hidden, including a library's map of sessions. "+
 			"init cannot tell whether keys are secrets: look through `distgear state show` once, and list each map of session IDs or tokens in hidden.")
 	}
 	writeCaches(&text, result.caches, keyOfAccept.MatchString(kept))

@@ -172,7 +172,7 @@ func (j *listedJob) details() [][]string {
 	}
 	rows := [][]string{
 		{"job", j.Job}, {"state", strings.TrimSuffix(string(j.State)+": "+j.Cause, ": ")}, {"exit code", j.exitCell()},
-		{"command", strings.Join(words, " ")}, {"machine", j.Machine}, {"folder", j.Folder}, {"works in", j.Dir},
+		{"command", strings.Join(words, " ")}, {"machine", j.Machine}, {"directory", j.Folder}, {"works in", j.Dir},
 		{"started", j.startCell()}, {"time", j.timeCell()},
 	}
 
