@@ -1106,7 +1106,7 @@ describe("console", () => {
       });
 
     const { http, listen } = cluster.hubs[0];
-    assert.match(run(listen).stderr, /no gateway answers/);
+    assert.match(run(listen).stderr, /no gateway responds/);
     assert.equal(run(http).stdout, `http://${http}/\n`);
     await eventually(
       () => existsSync(`${BROWSER}.opened`) && readFileSync(`${BROWSER}.opened`, "utf8") === `http://${http}/`,
