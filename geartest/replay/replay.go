@@ -55,6 +55,7 @@ type Journal struct {
 	Tells []string     `json:"tells"` // Units as readable text; Check ignores it
 	Units [][]byte     `json:"units"`
 	Round uint64       `json:"round,omitempty"` // see distgear.Run.Round
+	Key   string       `json:"key,omitempty"`   // see distgear.Run.Key
 }
 
 // A Difference explains why a handler cannot resume a run: the run would be parked, or end immediately.
@@ -124,6 +125,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 	f.lease = &durable.Lease{
 		ID:    string(j.Run),
 		Kind:  j.Event,
+		Key:   j.Key,
 		Input: j.Input,
 		Lease: journal.Lease{Journal: f, Epoch: 1, Round: j.Round, Units: units, Started: time.Now().Add(-ran), Survey: &journal.Survey{}},
 	}

@@ -106,6 +106,34 @@ func recordBoth(t *testing.T) (waits, ended *replay.Journal) {
 	return waits, ended
 }
 
+// A handler that reads the key of its run gets the same key in a replay.
+func TestCheck_RunKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keyed := event(func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			return in, plan(ctx, r, "pay-"+r.Key(), in, pay)
+		})
+		n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler {
+			return []distgear.Handler{pay, keyed}
+		}}).Here()
+
+		f, err := keyed.Raise(t.Context(), n, 7, distgear.Key("ann"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.Wait(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		j, err := replay.Record(t.Context(), n, f.ID())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := j.Check(t.Context(), keyed); err != nil || j.Key != "ann" {
+			t.Errorf("the replay with the key %q: %v", j.Key, err)
+		}
+	})
+}
+
 // TestRecord_NotKept: a journal is kept whatever its size, and what the ledger has not is an error that says so.
 func TestRecord_NotKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -20,6 +20,7 @@ type Recording struct {
 	Tells []string     `json:"tells"`
 	Units [][]byte     `json:"units"`
 	Round uint64       `json:"round,omitempty"`
+	Key   string       `json:"key,omitempty"`
 }
 
 // Record returns a copy of the input and the journal of a run, decrypted.
@@ -35,7 +36,7 @@ func (c *Client) Record(ctx context.Context, id record.RunID) (*Recording, error
 		return nil, fmt.Errorf("%w: run %s has no journal: it never began, or was large and has ended below feature level 7", fault.ErrInvalid, id)
 	}
 
-	r := &Recording{Event: v.Kind, Run: id, Input: v.Input, Round: v.Round}
+	r := &Recording{Event: v.Kind, Run: id, Input: v.Input, Round: v.Round, Key: v.Key}
 	if r.Units, err = runlog.Units(v.Journal); err != nil {
 		return nil, err
 	}
