@@ -34,7 +34,8 @@ func publicMember(m *members.Member) cluster.Member {
 }
 
 // Members returns an iterator over the members that the node knows now: those that are alive or
-// suspect and, for a while, those that have left or were lost.
+// suspect and, for a while, those that have left or were lost. Members and [Node.Watch] omit the
+// short-lived nodes of `distgear --dir`.
 //
 // In a cluster of more than 64 nodes, Members and [Node.Watch] first ask the hub for the loads, and
 // wait up to 250 ms for them.

@@ -8,7 +8,6 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"os"
-	"strings"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
@@ -43,10 +42,13 @@ func (a *app) newProgramClient(network *dirsocket.Network) (*client, error) {
 	ctx, cancel := context.WithTimeout(broker.WithNetwork(a.ctx, network), defaultGetTimeout)
 	defer cancel()
 
+	var random [4]byte
+	_, _ = rand.Read(random[:]) // it never fails
+
 	quiet := slog.New(slog.DiscardHandler)
 	n, err := distgear.Join(ctx, distgear.Config{
 		Hub: dirsocket.Address, Cluster: network.Cluster(), Logger: quiet,
-		Name: cluster.NodeName(members.CommandPrefix + strings.ToLower(rand.Text()[:6])),
+		Name: cluster.NodeName(members.CommandName(random)),
 	})
 	if err != nil {
 		return nil, command.Errorf(command.Unreachable, "the program does not respond: %w", err)

@@ -76,11 +76,17 @@ type Member struct {
 // Refused reports whether the member was refused instead of admitted; Reason says why.
 func (m *Member) Refused() bool { return m.State == Left && m.Reason != "" }
 
-// CommandPrefix begins the name under which a distgear command joins a program that has a directory and no hub.
-const CommandPrefix = "distgear-command-"
+const commandPrefix = "distgear-command-"
 
-// IsCommand reports whether the member is such a command. Lists of nodes omit it.
-func (m *Member) IsCommand() bool { return strings.HasPrefix(m.Name, CommandPrefix) }
+// CommandName returns a name under which a distgear command joins a program that has a directory and no hub.
+func CommandName(random [4]byte) string { return fmt.Sprintf("%s%x", commandPrefix, random) }
+
+// IsCommand reports whether the member is such a command. Lists of nodes omit it. The prefix alone does not
+// decide, because a user's node may have it too.
+func (m *Member) IsCommand() bool {
+	digits, ok := strings.CutPrefix(m.Name, commandPrefix)
+	return ok && len(digits) == 8 && strings.Trim(digits, "0123456789abcdef") == ""
+}
 
 // PredatesRetention reports whether the member is of a release that knows nothing of feature level 7.
 func (m *Member) PredatesRetention() bool { return m.Version == "0.1.0" || m.Version == "0.3.0" }
