@@ -56,7 +56,7 @@
 // raw bytes. Unexported fields and fields tagged `json:"-"` are omitted, so a struct may hold a mutex
 // or a cache in addition to its exported fields.
 //
-// Two kinds of type are rejected, even within one process, with an error that names the type:
+// Two kinds of type are rejected in a cluster, or with [Config.EncodeAll], by an error that names the type:
 //
 //   - types with nothing to encode: channels, functions, and structs with only unexported fields;
 //   - structs that embed a type with its own encoding, such as [time.Time], and have other fields,
@@ -73,10 +73,11 @@
 //
 // # Guarantees
 //
-// A command runs at most once per attempt, and two attempts of a step never run concurrently. When a
-// plan with [Plan.Rollback] fails, every step that took effect, or may have, is undone in reverse
-// dependency order. docs/reference/library/plans.md and the pages beside it list all guarantees and
-// their tests. Comments refer to the guarantees by number, such as S9.
+// A command runs at most once per attempt, and two attempts of a step never run concurrently, unless
+// the first was abandoned for missing its [Action.Heartbeat]. When a plan with [Plan.Rollback]
+// fails, every step that took effect, or may have, is undone in reverse dependency order.
+// docs/reference/library/plans.md and the pages beside it list all guarantees and their tests.
+// Comments refer to the guarantees by number, such as S9.
 //
 // # Failures
 //

@@ -39,6 +39,7 @@ const (
 	countingFile   = "counting.txt"
 	stateFilesFile = "statefiles.txt"
 	hubMemoryFile  = "statememory.txt"
+	churnFile      = "statechurn.txt"
 	versionsFile   = "versions.txt" // of the rivals that are modules of their own
 	commitsFile    = "commits.txt"  // at which each row, and each other file, was measured
 )
@@ -142,6 +143,7 @@ func textSteps() []step {
 		{threeFleetFile, []string{"./fleet", "-hubs", "3", "-nodes", "500", "-locks", "100000", "-phases", "takeover"}, []string{"-nodes", "10", "-locks", "20"}, ""},
 		{stateFilesFile, []string{"./largestate", "-run", "files"}, []string{"-sessions", "5000"}, ""},
 		{hubMemoryFile, []string{"./largestate", "-run", "memory"}, []string{"-sessions", "5000"}, ""},
+		{churnFile, []string{"./largestate", "-run", "churn", "-sessions", "5000000", "-size", "64"}, []string{"-sessions", "5000"}, ""},
 		{owingFile, []string{"./servers"}, []string{"-n", "50"}, "owing"},
 		{heirsFile, []string{"./servers"}, []string{"-size", "100"}, "inheriting"},
 		{manyHeirsFile, []string{"./servers", "-size", "1000000"}, []string{"-size", "100"}, "inheriting"},

@@ -95,7 +95,7 @@ var lineFormats = map[string][]string{
 }
 
 // tableFiles are the files whose programs print a Markdown table, which the page shows as it is.
-var tableFiles = []string{hubMemoryFile, stateFilesFile, countingFile, outboxFile, searchFile, tenantFile, costFile, modelFile, backupsFile}
+var tableFiles = []string{hubMemoryFile, churnFile, stateFilesFile, countingFile, outboxFile, searchFile, tenantFile, costFile, modelFile, backupsFile}
 
 var heirsFormats = []string{
 	`^active: (\w+), \d+ timers, (\d+) % due: first answer (?P<first>\S+) s; longest wait (?P<longest>\S+) s; all inherited (?P<all>\S+) s; CPU (?P<cpu>\S+) s$`,

@@ -38,9 +38,6 @@ func TestReadme_HasFiveRounds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, measured := r.machines[cloudFile]; !measured {
-		t.Skip("the README's figures have not been measured with five rounds: make figures")
-	}
 
 	readme := figuresSuite()
 	readme.parts = slices.DeleteFunc(readme.parts, func(p part) bool { return p.page != "README.md" })
