@@ -333,7 +333,7 @@ func TestFollow_RefusesOtherDestinations(t *testing.T) {
 		{other.URL(), "other", dest, `the cluster "default", not "other"`},
 		{h.URL(), "", used, `such as "notes.txt"`},
 		{h.URL(), "", "gs://bucket/path", "not a local directory"},
-		{h.URL(), "other", t.TempDir(), `no hub of the cluster "other" answers`},
+		{h.URL(), "other", t.TempDir(), `no hub of the cluster "other" responds`},
 	} {
 		err := hub.FollowBackup(within(t), c.dest, hub.FollowConfig{BackupConfig: hub.BackupConfig{URLs: c.urls, Cluster: c.cluster, Logger: quiet()}})
 		wantText(t, fmt.Sprint(err), c.want)

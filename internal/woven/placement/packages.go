@@ -1,6 +1,6 @@
 package placement
 
-// This file matches packages with the entries of the setting c-anywhere.
+// This file matches packages with the entries of the setting c_anywhere.
 
 // PackageOf returns the import path in the full name of a function or variable.
 func PackageOf(symbol string) string {

@@ -8,7 +8,7 @@
 //   - libraries.go: the go statements of other modules
 //   - survival.go, exposures.go: whether the goroutines of a go statement outlive their member
 //   - processes.go, files.go: what is refused, and what differs between processes
-//   - machines.go: the settings commands and c-anywhere
+//   - machines.go: the settings commands and c_anywhere
 //   - home.go: which code runs only at home, and what would keep it there
 //   - ordering.go, races.go: what is right only by luck
 package programs

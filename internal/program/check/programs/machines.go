@@ -1,6 +1,6 @@
 package programs
 
-// This file applies the settings commands and c-anywhere.
+// This file applies the settings commands and c_anywhere.
 
 import (
 	"fmt"

@@ -281,7 +281,7 @@ func TestConfigSources(t *testing.T) {
 		t.Errorf("%+v, %v", m, err)
 	}
 	t.Setenv("DISTGEAR_TTL", "soon")
-	if _, err = name(distgear.Config{}); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "ttl") {
+	if _, err = name(distgear.Config{}); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "DISTGEAR_TTL") {
 		t.Errorf("got %v", err)
 	}
 	t.Setenv("DISTGEAR_TTL", "3s")

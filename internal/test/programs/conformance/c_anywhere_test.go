@@ -33,7 +33,7 @@ func TestCAnywhere(t *testing.T) {
 		"kernel":   {stdout: "7 in a member\n7\n", stderr: quiet},
 		"survives": {stdout: "once\n7 in a member\n", stderr: quiet},
 		"unlisted": {stdout: "7 true\n", stderr: quiet},
-		"typo":     {scene: "kernel", entry: "coded", stdout: "7 at home\n7\n", stderr: "c-anywhere lists coded, which is not a package"},
+		"typo":     {scene: "kernel", entry: "coded", stdout: "7 at home\n7\n", stderr: "c_anywhere lists coded, which is not a package"},
 
 		"variable":       {stdout: "7 at home\n", stderr: changed},
 		"later variable": {stdout: "1\n7 at home\n", stderr: changed},

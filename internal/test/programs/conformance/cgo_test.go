@@ -32,7 +32,7 @@ func TestCgo_RunsAtHome(t *testing.T) {
 		"stays": {args: "stays", stdout: strings.Repeat("3 3 3 3;", 4), stderr: []string{
 			stayedHome + ": it uses the C function scale\n", stayedHome + ": it uses the C variable factor\n",
 			stayedHome + ": it uses a cgo.Handle\n", ranElsewhere,
-			`limit +it uses the C function scale\n.* change +if its C keeps no state, list main in the setting c-anywhere`,
+			`limit +it uses the C function scale\n.* change +if its C keeps no state, list main in the setting c_anywhere`,
 		}},
 		"function":    {args: "returns function", stdout: "3\n", stderr: []string{wentBack + "C code"}},
 		"variable":    {args: "returns variable", stdout: "3\n", stderr: []string{wentBack + "C memory"}},

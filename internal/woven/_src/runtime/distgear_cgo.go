@@ -34,7 +34,7 @@ func (r *dgGrowingRange) has(address uintptr) bool {
 	return address-r.Start < size
 }
 
-// DGRunsAnywhere is nil without the setting c-anywhere, and is set before the process runs code of the program. It
+// DGRunsAnywhere is nil without the setting c_anywhere, and is set before the process runs code of the program. It
 // reports whether the C behind one of cgo's functions may run in any process. 0 stands for the C of the caller's package.
 var DGRunsAnywhere func(function uintptr) bool
 
@@ -113,7 +113,7 @@ func (gp *g) dgFirstUseOfC() {
 }
 
 // dgConvertOpaque follows the conversion of a pointer to an incomplete type into one that Go can follow, or back. The
-// first kind is home's address in every process, and the second is a stand-in outside home. With c-anywhere both
+// first kind is home's address in every process, and the second is a stand-in outside home. With c_anywhere both
 // kinds are stand-ins.
 //
 //go:nosplit

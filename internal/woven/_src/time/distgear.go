@@ -43,7 +43,7 @@ func initLocal() { member.AtHome(initLocalNative) }
 
 func dgCall(owner uint32, f func()) {
 	if runtime.DGIsCopy {
-		copies.WarnOfOtherCopys("timer, which only that copy can stop or reset")
+		copies.WarnOfOtherCopys("timer, which only that copy can stop or reset, unless the setting inherit lists its statement")
 		return
 	}
 

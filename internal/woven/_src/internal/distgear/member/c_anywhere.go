@@ -1,6 +1,6 @@
 package member
 
-// This file lets members call the C of the packages that the setting c-anywhere lists.
+// This file lets members call the C of the packages that the setting c_anywhere lists.
 //
 // The user declares that such C keeps no state between tasks. DistGear cannot prove that, but it acts on what it sees:
 //
@@ -64,7 +64,7 @@ func (a *anywhereState) configure(entries, withdrawn string) {
 
 	if CanTrapFilesOfC == nil || !CanTrapFilesOfC() {
 		if atHome {
-			warn("c-anywhere has no effect: the C library is linked statically, so DistGear cannot see whether C uses files; link it dynamically")
+			warn("c_anywhere has no effect: the C library is linked statically, so DistGear cannot see whether C uses files; link it dynamically")
 		}
 		a.entries = nil
 		return
@@ -74,7 +74,7 @@ func (a *anywhereState) configure(entries, withdrawn string) {
 	if !atHome {
 		runtime.DGRefuseThreadOfC = refuseThreadOfC
 		if !TrapFilesOfC() {
-			fail("a member cannot watch whether C uses files, since its machine refuses mprotect; remove c-anywhere")
+			fail("a member cannot watch whether C uses files, since its machine refuses mprotect; remove c_anywhere")
 		}
 	}
 	a.watchVariables()
@@ -89,7 +89,7 @@ func UseFileInC() {
 
 func refuseThreadOfC() {
 	lock()
-	fail("a thread that C has started in a member uses a file or a stream, or calls Go; remove its package from c-anywhere")
+	fail("a thread that C has started in a member uses a file or a stream, or calls Go; remove its package from c_anywhere")
 }
 
 // watchVariables precedes all code of the program in this process, and the values of home's variables. cgo declares a
@@ -149,7 +149,7 @@ func (a *anywhereState) prepare() {
 	}
 
 	for _, entry := range unmatched {
-		warn("c-anywhere lists " + entry + ", which is not a package of the program that calls C; give its import path, or main")
+		warn("c_anywhere lists " + entry + ", which is not a package of the program that calls C; give its import path, or main")
 	}
 }
 
@@ -199,8 +199,8 @@ func (a *anywhereState) noteFirstCall(function uintptr, symbol string) {
 }
 
 func (c *setupCall) warn() {
-	warn(c.deed + " in one process only, and c-anywhere lets the others call " + c.pkg +
-		" without that; if the call leaves state in C, results may be wrong: remove the package from c-anywhere")
+	warn(c.deed + " in one process only, and c_anywhere lets the others call " + c.pkg +
+		" without that; if the call leaves state in C, results may be wrong: remove the package from c_anywhere")
 }
 
 // review is a part of each commit, and so precedes whatever lets a goroutine of another process go on.
@@ -231,10 +231,10 @@ func (a *anywhereState) compareVariables() {
 			continue
 		}
 		if !atHome {
-			fail("the C variable " + v.name + " has changed in a member, where the rest of the program cannot see that; remove " + v.pkg + " from c-anywhere")
+			fail("the C variable " + v.name + " has changed in a member, where the rest of the program cannot see that; remove " + v.pkg + " from c_anywhere")
 		}
 
-		warn("the C variable " + v.name + " has changed, so the C of " + v.pkg + " keeps state, and runs at home from now on; remove the package from c-anywhere")
+		warn("the C variable " + v.name + " has changed, so the C of " + v.pkg + " keeps state, and runs at home from now on; remove the package from c_anywhere")
 		a.withdraw(v.pkg)
 		beginNote(ofStateOfC).Text(v.pkg)
 		endNoteToAll(&draft.output)

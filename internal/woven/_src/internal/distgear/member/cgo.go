@@ -60,7 +60,7 @@ func anchorOfC(v *image.Variable) string {
 	return codeOfC
 }
 
-// lacksCAnywhere reports whether the site stays at home for a call of C that the setting c-anywhere could permit.
+// lacksCAnywhere reports whether the site stays at home for a call of C that the setting c_anywhere could permit.
 func (s *site) lacksCAnywhere() bool {
 	return stringslite.HasPrefix(s.reason, "it uses "+functionOfC) && s.packageOfC != "" && !anywhere.hasWithdrawn(s.packageOfC)
 }

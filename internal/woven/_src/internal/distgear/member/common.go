@@ -1,6 +1,6 @@
 package member
 
-// This file gives all processes the settings common, commands and c-anywhere, and prints what they find wrong with
+// This file gives all processes the settings common, commands and c_anywhere, and prints what they find wrong with
 // those. Package syscall reads the common folders, and package os runs the commands.
 
 import (

@@ -62,7 +62,7 @@ func (s *site) obstacle() (obstacle, advice string) {
 	case s.waitsForCommands():
 		return s.reason, "if it also computes much in Go, use -spread " + s.place
 	case s.lacksCAnywhere():
-		return s.reason, "if its C keeps no state, list " + s.packageOfC + " in the setting c-anywhere; otherwise " + adviceOnAnchors
+		return s.reason, "if its C keeps no state, list " + s.packageOfC + " in the setting c_anywhere; otherwise " + adviceOnAnchors
 	case s.reason != "":
 		return s.reason, adviceOnAnchors
 	case s.isExplainedByJobs():
