@@ -92,7 +92,7 @@ func main() {
 func respond(w http.ResponseWriter, text string, err error) {
 	switch {
 	case err == nil:
-		fmt.Fprintln(w, text)
+		_, _ = fmt.Fprintln(w, text) // the client may have left
 	case errors.Is(err, distgear.ErrNoRun):
 		http.Error(w, err.Error(), http.StatusNotFound)
 	case errors.Is(err, distgear.ErrConflict), errors.Is(err, distgear.ErrInvalid):

@@ -140,7 +140,7 @@ func TestDeploy_WhichStepsDoNotWait(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		var calls atomic.Int64
 		mail, bounded := counting("mail", &calls), counting("bounded", &calls)
-		bounded.Queue = 40 * time.Second
+		bounded.QueueTimeout = 40 * time.Second
 		worker := f.start(mail, bounded)
 		f.stop(worker)
 

@@ -27,7 +27,7 @@ func TestLong_ThreeHubs(t *testing.T) {
 	resumed, goOn := make(chan struct{}), make(chan struct{})
 	var seen sync.Map // the keys of those that have gone on from their progress once
 	a := &distgear.Action[[]byte, []byte]{
-		Name: "stamp", Idempotent: true, Heartbeat: time.Hour, Queue: time.Hour, Backoff: distgear.Backoff{Total: time.Hour},
+		Name: "stamp", Idempotent: true, Heartbeat: time.Hour, QueueTimeout: time.Hour, Backoff: distgear.Backoff{Total: time.Hour},
 		Do: func(ctx context.Context, in []byte) ([]byte, error) {
 			row := lastProgress(ctx)
 			if row == 0 {

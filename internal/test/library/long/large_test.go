@@ -33,7 +33,7 @@ func newPipeline(durable bool) *pipeline {
 		return append([]byte{in[0] + 1}, in[1:]...), nil
 	}
 
-	p.stamp = &distgear.Action[[]byte, []byte]{Name: "stamp", Timeout: time.Hour, Queue: time.Hour, Do: stamp, Undo: func(_ context.Context, d distgear.Did[[]byte, []byte]) error {
+	p.stamp = &distgear.Action[[]byte, []byte]{Name: "stamp", Timeout: time.Hour, QueueTimeout: time.Hour, Do: stamp, Undo: func(_ context.Context, d distgear.Did[[]byte, []byte]) error {
 		p.undone.add(fmt.Sprint(d.In[0], d.Out[0], len(d.In), bytes.Equal(d.In[1:], d.Out[1:])))
 		return nil
 	}}

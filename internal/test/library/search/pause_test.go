@@ -227,7 +227,7 @@ func TestTheQueueOfAStepRunsOutDuringAPause(t *testing.T) {
 	everywhere(t, func(t *testing.T, start func(...distgear.Handler) *distgear.Node) {
 		w := &world{}
 		mail := w.action("mail", false)
-		mail.Queue = time.Minute
+		mail.QueueTimeout = time.Minute
 		order := oneChain("order", mail)
 		n := start(order, mail)
 

@@ -174,7 +174,7 @@ func retry(t *testing.T, n *distgear.Node, e *distgear.Event[string, string], id
 func TestRetry_QueueBeginsAnew(t *testing.T) {
 	failure := errGivenUp
 	call := &distgear.Action[string, string]{
-		Name: "call", Queue: time.Minute, Limits: distgear.Limits{Concurrency: 1},
+		Name: "call", QueueTimeout: time.Minute, Limits: distgear.Limits{Concurrency: 1},
 		Do: func(_ context.Context, in string) (string, error) { return in, failure },
 	}
 	e := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {

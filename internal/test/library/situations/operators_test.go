@@ -22,7 +22,7 @@ import (
 func TestQueue_BeginsAnewInAFork(t *testing.T) {
 	var w world
 	book, call := w.action("book"), w.action("call")
-	call.Queue, call.Limits = time.Minute, distgear.Limits{Concurrency: 1}
+	call.QueueTimeout, call.Limits = time.Minute, distgear.Limits{Concurrency: 1}
 	e := &distgear.Event[string, string]{Name: "order", Durable: true, Retain: 48 * time.Hour, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 		var p distgear.Plan
 		book.Step(&p, distgear.Any(), in)
@@ -55,7 +55,7 @@ func TestQueue_BeginsAtTheAdoption(t *testing.T) {
 			book := w.action("book")
 			book.Undo = nil
 			call := &distgear.Action[time.Duration, string]{
-				Name: "call", Queue: queue, Timeout: 3 * queue, Limits: distgear.Limits{Concurrency: 1},
+				Name: "call", QueueTimeout: queue, Timeout: 3 * queue, Limits: distgear.Limits{Concurrency: 1},
 				Do: func(ctx context.Context, d time.Duration) (string, error) { return "", work(ctx, d) },
 			}
 			holder := &distgear.Event[string, string]{Name: "holder", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
