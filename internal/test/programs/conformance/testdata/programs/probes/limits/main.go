@@ -192,7 +192,15 @@ var scenes = map[string]func(){
 		for range numbers {
 		}
 	},
-	"pair": func() { run(2, func(int) { compute(long, nothing) }) },
+	"pair": func() {
+		// It does not use run: on a busy machine, the two would wait so long for the variable away that
+		// the table would rightly name it as their limit.
+		var running sync.WaitGroup
+		for range 2 {
+			running.Go(func() { compute(10*long, nothing) })
+		}
+		running.Wait()
+	},
 	"small pool": func() {
 		isOver := new(atomic.Bool)
 		go func() {
