@@ -97,7 +97,7 @@ func parseValueArgument(noun, argument string) (json.RawMessage, error) {
 	case argument == "nil":
 		return nil, command.Errorf(command.Usage, `%s is ambiguous; write null, or '"nil"' for that string`, noun)
 	case strings.ContainsRune(`{["'“„‘`, first) || !utf8.ValidString(argument):
-		return nil, command.Errorf(command.Usage, `%s is no JSON: %w (single quotes keep double ones in a shell: '{"name": "text"}')`, noun, err)
+		return nil, command.Errorf(command.Usage, `%s is not valid JSON: %w (single quotes keep double ones in a shell: '{"name": "text"}')`, noun, err)
 	}
 	return json.Marshal(argument)
 }
