@@ -181,12 +181,17 @@ func TestCheck_FailsWithAnyStep(t *testing.T) {
 	}
 }
 
-func TestCheck_FailsWithEitherLane(t *testing.T) {
+// The steps fail at the start, in the background, and at either end of the lanes.
+func TestCheck_FullContinuesAfterAFailure(t *testing.T) {
 	t.Parallel()
 	c := newCheckedTree(t)
-	for _, step := range []string{"ship", "arm64"} {
-		if _, output := c.check(step, "--full"); !strings.Contains(output, " s: "+step+";") {
+	for _, step := range []string{"test", "lint", "postgres", "bench"} {
+		ran, output := c.check(step, "--full")
+		if !strings.Contains(output, " s: "+step+";") {
 			t.Errorf("the verdict does not name the step %s:\n%s", step, output)
+		}
+		if !slices.Equal(ran, c.steps) {
+			t.Errorf("after a failure of %s, the check has run %v, want %v", step, ran, c.steps)
 		}
 	}
 }
