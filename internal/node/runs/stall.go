@@ -336,10 +336,13 @@ func (p *replay) surveyAgain(blocked []*blockedCall) bool {
 		return false
 	}
 
+	// Goroutines arrive in any order. Unsorted, each order would count as a new key of a map and prolong the survey.
 	var asks []string
 	for _, b := range blocked {
 		asks = append(asks, b.identity())
 	}
+	slices.Sort(asks)
+
 	ds.Survey.Repeat(ds.past.Calls, strings.Join(asks, "\x00"))
 	ds.stopLocked(fmt.Errorf("%w: the handler is called again, to see whether it makes the recorded calls in another order", fault.ErrSuspended))
 	return true

@@ -18,9 +18,10 @@ import (
 func TestChangedHandler_GoroutinesThatAllDifferParkTheRun(t *testing.T) {
 	const goroutines = 8
 	var w world
-	var version atomic.Int32
+	var version, passes atomic.Int32
 	charge := w.action("charge")
 	e := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		passes.Add(1)
 		var wg sync.WaitGroup
 		errs := make([]error, goroutines)
 		for i := range errs {
@@ -38,5 +39,10 @@ func TestChangedHandler_GoroutinesThatAllDifferParkTheRun(t *testing.T) {
 		version.Add(1)
 		must.OK(t, work(t.Context(), 2*time.Hour))
 		wantState(t, n, f.ID(), record.Parked)
+
+		// The order in which the goroutines arrive is no reason for further passes.
+		if got := passes.Swap(0); got > 500 {
+			t.Errorf("the handler was called %d times before the run was parked, want about 130", got)
+		}
 	}, charge, e)
 }
