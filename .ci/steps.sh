@@ -265,7 +265,7 @@ step_arm64() { # a sample of the corpus under qemu, where a run takes ten times 
 step_cross() { # building for another platform; no compiler runs under qemu
 	local packages=(./internal/program/toolchain)
 	if need_qemu; then packages+=(./internal/ops/cli); else not_checked "builds for another architecture" "there is no qemu-aarch64-static"; fi
-	GOGC=400 go_test -count=1 -timeout 30m -run '^TestCross_' "${packages[@]}"
+	GOGC=400 go_test -count=1 -timeout 1h -run '^TestCross_' "${packages[@]}"
 }
 
 step_darwin() { # nothing of this can run here
@@ -297,7 +297,7 @@ step_ship() { # go install, an archive, the files in deploy/, and an upgrade fro
 		not_checked "Kubernetes manifest" "micromamba could not install kube-apiserver and etcd"
 		skip+='|TestKubernetes_Valid'
 	fi
-	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -count=1 -timeout 20m -parallel 3 -skip "$skip" ./internal/ops/release
+	GOGC=400 PATH=$kubernetes/bin:$PATH go_test -count=1 -timeout 1h -parallel 3 -skip "$skip" ./internal/ops/release
 }
 
 step_postgres() { # the outbox and a woven pool on a real PostgreSQL, through database/sql and pgx; then the outbox on SQLite. All with kills

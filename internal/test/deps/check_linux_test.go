@@ -27,6 +27,7 @@ stand_in() {
 	if [ "$step" = "$FAILING" ]; then false; fi # what follows hides this failure unless it ends the step
 	if [ "$step" = "${INCOMPLETE:-}" ]; then not_checked "a part" "a tool is missing"; fi
 	if [ "$step" = race ] && [ -v AFFECTED ]; then limit=0 && race_affected; fi
+	if [[ " ${SLOW:-} " == *" $step "* ]]; then mkdir "$cache/slow"; sleep 1; rmdir "$cache/slow"; fi # fails beside another slow step
 }
 
 imported_by() { echo "${@: -1}"; }
@@ -194,6 +195,14 @@ func TestCheck_FullContinuesAfterAFailure(t *testing.T) {
 			t.Errorf("after a failure of %s, the check has run %v, want %v", step, ran, c.steps)
 		}
 	}
+}
+
+// With empty caches, each of these steps compiles for longer than its timeout if it shares the processors with the other.
+func TestCheck_FullCompilesOneToolchainAtATime(t *testing.T) {
+	t.Parallel()
+	c := newCheckedTree(t)
+	c.env = []string{"SLOW=ship cross"}
+	c.expectAllSteps("if two steps are slow", "--full")
 }
 
 func TestCheck_RepeatsAnIncompleteStep(t *testing.T) {
