@@ -17,7 +17,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360 # with empty caches, the full check takes about three hours on two cores
+    timeout-minutes: 360 # with empty caches, every step runs and compiles
 
     # .ci/run installs Debian's packages, and makes network namespaces. Tests kill parent
     # processes, so the container needs an init process that reaps their children.
