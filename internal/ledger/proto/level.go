@@ -35,9 +35,12 @@ const (
 	LevelStateTools
 	// LevelChecks adds the digests that replicas compare, quarantines, and bounds in bytes on open work.
 	LevelChecks
+	// LevelStrict adds the rules by which the ledger refuses a wrong result or a loss. See
+	// docs/reference/hubs/feature-levels.md.
+	LevelStrict
 
 	// MaxLevel is the highest level that this program understands.
-	MaxLevel = LevelChecks
+	MaxLevel = LevelStrict
 )
 
 // Level returns the level from which hubs know a kind.
