@@ -9,8 +9,6 @@ import (
 	"reflect"
 	"strconv"
 	"unsafe"
-
-	fast "github.com/segmentio/encoding/json"
 )
 
 // appendFlat appends the payload of the flat value at p. It reads the memory directly, according to
@@ -118,8 +116,6 @@ func (ti *typeInfo) appendDeep(dst []byte, p any) ([]byte, error) {
 		return dst, ti.fault
 	case opInterface:
 		return AppendAny(dst, reflect.ValueOf(p).Elem().Interface())
-	case opPlain:
-		dst, err = fast.Append(append(dst, TagJSON), p, fast.EscapeHTML|fast.SortMapKeys)
 	default:
 		dst, err = ti.appendByMethods(dst, p)
 	}
@@ -147,8 +143,7 @@ func (ti *typeInfo) appendByMethods(dst []byte, p any) (out []byte, err error) {
 	if ti.op == opBinary {
 		return appendBinary(append(dst, TagBinary), ti.methodReceiver(p))
 	}
-	b, err := ti.marshalWithUnknown(p)
-	return append(append(dst, TagJSON), b...), err
+	return ti.appendWithUnknown(append(dst, TagJSON), p)
 }
 
 func (ti *typeInfo) encodeError(err error) error {

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/json"
 	"encoding/json/jsontext"
@@ -8,16 +9,32 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"sync"
 )
 
-// marshalJSON is json.Marshal, except that it does not call the AppendText of a type that cannot read that
-// text; see hasText. p is a pointer to a ti.typ.
-func (ti *typeInfo) marshalJSON(p any) ([]byte, error) {
-	if !ti.hasLoneAppendText {
-		return json.Marshal(p)
+// appendJSON appends the result of json.Marshal, except that it does not call the AppendText of a type that cannot
+// read that text; see hasText. p is a pointer to a ti.typ.
+func (ti *typeInfo) appendJSON(dst []byte, p any) ([]byte, error) {
+	options := optionsV1
+	if ti.hasLoneAppendText {
+		options = optionsWithoutAppendText
 	}
-	return jsonv2.Marshal(p, json.DefaultOptionsV1(), jsonv2.WithMarshalers(loneAppendTextMarshaler))
+
+	out := bufferHeaders.Get().(*bytes.Buffer)
+	*out = *bytes.NewBuffer(dst)
+	err := jsonv2.MarshalWrite(out, p, options)
+	dst, *out = out.Bytes(), bytes.Buffer{}
+	bufferHeaders.Put(out)
+	return dst, err
 }
+
+// bufferHeaders saves appendJSON an allocation. The buffers have no memory of their own.
+var bufferHeaders = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+var (
+	optionsV1                = json.DefaultOptionsV1()
+	optionsWithoutAppendText = jsonv2.JoinOptions(optionsV1, jsonv2.WithMarshalers(loneAppendTextMarshaler))
+)
 
 var loneAppendTextMarshaler = jsonv2.MarshalToFunc(func(enc *jsontext.Encoder, pointer encoding.TextAppender) error {
 	v := reflect.ValueOf(pointer).Elem()

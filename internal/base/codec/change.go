@@ -86,7 +86,7 @@ func ReadAny(data []byte, v any) (*Change, error) {
 // change compares a payload that is not empty with the type. err is the error of its decoding.
 func (ti *typeInfo) change(data []byte, err error) *Change {
 	if err != nil {
-		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: ti.shortCause(data, err)}
+		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: shortCause(err)}
 	}
 	if ti.shape == nil || data[0] != TagJSON || ti.op == opEmpty { // struct{} is how a reader ignores a value
 		return nil
@@ -104,13 +104,8 @@ func (ti *typeInfo) change(data []byte, err error) *Change {
 }
 
 // shortCause says why a payload cannot be decoded, the field first: the ledger keeps only the beginning of a message.
-func (ti *typeInfo) shortCause(data []byte, err error) string {
-	cause := err
-	if ti.op == opPlain && data[0] == TagJSON && !IsCallers(data) { // the fast library names fields and values badly
-		cause = json.Unmarshal(ti.withCurrentNames(data[1:]), reflect.New(ti.typ).Interface())
-	}
-
-	switch wrong, ok := errors.AsType[*json.UnmarshalTypeError](cause); {
+func shortCause(err error) string {
+	switch wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); {
 	case !ok:
 		return strings.TrimPrefix(err.Error(), "codec: ")
 	case wrong.Field == "":

@@ -166,7 +166,7 @@ func copyByMethods(v reflect.Value) bool {
 	}
 
 	decoded := reflect.New(v.Type())
-	if ti.decodeByMethods(append([]byte{TagJSON}, data...), decoded.Interface()) != nil {
+	if ti.decodeDeep(append([]byte{TagJSON}, data...), decoded.Interface()) != nil {
 		return false
 	}
 	v.Set(decoded.Elem())

@@ -16,7 +16,7 @@
 //
 //   - json.RawMessage is JSON, unchanged.
 //   - A type that marshals itself to JSON or text is JSON. AppendText alone does not count, since the
-//     type could not read that text; but encoding/json calls it in the values that the fast library leaves to it.
+//     type could not read that text.
 //   - A type that marshals itself only to binary is binary.
 //   - Other types of kind string and []byte are raw.
 //   - Everything else is JSON.
@@ -29,9 +29,8 @@
 //
 // # Guarantees
 //
-// Decode keeps no reference to its input. Two libraries read JSON (docs/adr/0002-codec.md), but the
-// behaviour is always that of encoding/json. Types that marshal themselves, arrays, interfaces and
-// recursive types always go to encoding/json. Strings, []byte and binary types (in base64) also
+// Decode keeps no reference to its input. JSON has the meaning that encoding/json gives it.
+// Strings, []byte and binary types (in base64) also
 // decode from JSON, because the HTTP gateway sends nothing else. All functions are safe for
 // concurrent use, but do not synchronize access to their arguments.
 //

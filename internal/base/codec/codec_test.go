@@ -239,7 +239,7 @@ func TestErrors(t *testing.T) {
 		{app(codec.Append(nil, func() {})), "func() cannot be sent to another node: send a value that describes it"},
 		{app(codec.Append(nil, struct{ C chan int }{})), "struct { C chan int }: json: unsupported type"},
 		{app(codec.Append(nil, math.NaN())), "NaN of type float64: JSON has no such number; send it as a string"},
-		{app(codec.Append(nil, []float64{math.Inf(1)})), "[]float64: json: unsupported value: inf: change the value"},
+		{app(codec.Append(nil, []float64{math.Inf(1)})), "[]float64: json: unsupported value: +Inf: change the value"},
 		{app(codec.Append(nil, loop)), "*codec_test.tree: json: unsupported value: encountered a cycle"},
 		{app(codec.Append(nil, failing{})), "codec_test.failing"},
 		{app(codec.Append(nil, json.RawMessage("{"))), "json.RawMessage that is not valid JSON: make it with json.Marshal"},
@@ -279,7 +279,6 @@ func TestErrors(t *testing.T) {
 	}
 	var mismatch *json.UnmarshalTypeError
 	if err := dec(`j{"id":1}`, new(order)); !errors.As(err, &mismatch) {
-		// The fast library has a type of the same name, an alias of encoding/json's.
 		t.Errorf("%v is no *json.UnmarshalTypeError", err)
 	}
 	if b, err := codec.Append([]byte("keep"), []float64{math.NaN()}); err == nil || string(b) != "keep" {
@@ -310,7 +309,7 @@ func TestDeepJSON(t *testing.T) {
 	decode(t, string(b), long)
 }
 
-// The fast library lets some long integers overflow without an error (seen with v0.5.4); they must not reach it, wherever in the payload they are.
+// An integer that overflows is an error, wherever in the payload it is.
 func TestLongIntegers(t *testing.T) {
 	for pad := range 45 {
 		for _, digits := range []string{"20536601950806605866", "24201194669270834176", strings.Repeat("3", 40)} {
@@ -368,7 +367,7 @@ func TestConcurrentFirstUse(t *testing.T) {
 	wg.Wait()
 }
 
-// allocations returns how often a call of f allocates. Both JSON libraries keep their state in a sync.Pool, which
+// allocations returns how often a call of f allocates. encoding/json keeps its state in a sync.Pool, which
 // drops a quarter of its items at random under the race detector. There, the cheapest call counts, not the average.
 func allocations(f func()) float64 {
 	if !testkit.RaceDetector {

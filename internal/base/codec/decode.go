@@ -13,8 +13,6 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	fast "github.com/segmentio/encoding/json"
-
 	"github.com/distgear/distgear/internal/base/userjson"
 )
 
@@ -54,7 +52,7 @@ func (ti *typeInfo) decodeFlat(data []byte, p unsafe.Pointer) (done bool, err er
 			}
 		case opFloat:
 			return ti.setFloat(p, body), nil
-		case opPlain:
+		case opJSON:
 			return ti.fields != nil && decodeFields(body, ti.fields, p), nil
 		}
 	}
@@ -161,18 +159,10 @@ func (ti *typeInfo) setFloat(p unsafe.Pointer, b []byte) bool {
 	return true
 }
 
-// decodeDeep decodes a non-empty payload that decodeFlat has declined. v is a pointer to a ti.typ.
-func (ti *typeInfo) decodeDeep(data []byte, v any) error {
-	if ti.op == opPlain {
-		return ti.decodeTagged(data, v)
-	}
-	return ti.decodeByMethods(data, v)
-}
-
-// decodeByMethods decodes into a type that may have unmarshalling methods, at any depth. It converts
-// their panics into errors, because the sender chose the data, and results are decoded on goroutines
-// that the whole process shares. The usual panic is an UnmarshalX of an embedded nil pointer.
-func (ti *typeInfo) decodeByMethods(data []byte, v any) (err error) {
+// decodeDeep decodes a non-empty payload that decodeFlat has declined. v is a pointer to a ti.typ. It
+// converts the panics of unmarshalling methods into errors, because the sender chose the data, and results are
+// decoded on goroutines that the whole process shares. The usual panic is an UnmarshalX of an embedded nil pointer.
+func (ti *typeInfo) decodeDeep(data []byte, v any) (err error) {
 	if ti.fault != nil {
 		return ti.fault
 	}
@@ -210,13 +200,7 @@ func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 		return fmt.Errorf("codec: cannot decode binary data of %d bytes into %s: decode into the type that was sent, which has MarshalBinary", len(body), ti.typ)
 	}
 
-	var err error
-	if ti.op == opPlain && isShallow(body) && !hasLongDigitRun(body) && !mayHaveLongS(body) {
-		err = decodePlain(body, v)
-	} else {
-		err = json.Unmarshal(body, v)
-	}
-	if err != nil {
+	if err := json.Unmarshal(body, v); err != nil {
 		return fmt.Errorf("codec: cannot decode JSON into %s: %w: the writer and the reader of a value need compatible types", ti.typ, err)
 	}
 	ti.noteUnknown(v, body)
@@ -235,56 +219,6 @@ func (e *InputError) Unwrap() error { return e.Err }
 
 // maxDepth is how deep encoding/json lets JSON nest.
 const maxDepth = 10_000
-
-// isShallow reports whether body certainly nests no deeper than maxDepth. The fast library recurses
-// without limit, even into unknown fields, until a stack overflow kills the process.
-func isShallow(body []byte) bool {
-	return len(body) <= maxDepth || bytes.Count(body, []byte("["))+bytes.Count(body, []byte("{")) <= maxDepth
-}
-
-// mayHaveLongS reports whether body may contain an ſ. encoding/json matches it with an s in field
-// names; the fast library does not.
-func mayHaveLongS(body []byte) bool {
-	return bytes.Contains(body, []byte("ſ")) || bytes.Contains(body, []byte(`\u017`))
-}
-
-// hasLongDigitRun reports whether body has 20 consecutive digits, in a number or elsewhere. The fast
-// library lets some integers of that length overflow without an error. Every such run covers one of
-// the offsets 19, 39, 59 …, so the search starts only from those.
-func hasLongDigitRun(body []byte) bool {
-	const row = 20
-	for i := row - 1; i < len(body); i += row {
-		if !isDigit(body[i]) {
-			continue
-		}
-
-		from, to := i, i+1
-		for from > 0 && isDigit(body[from-1]) {
-			from--
-		}
-		for to < len(body) && isDigit(body[to]) {
-			to++
-		}
-		if to-from >= row {
-			return true
-		}
-	}
-	return false
-}
-
-func isDigit(c byte) bool { return '0' <= c && c <= '9' }
-
-// decodePlain decodes with the fast library. The library is not known to panic, but it uses unsafe
-// and the data come from another process, so decodePlain recovers. That hides no panic of the
-// user's code, because a plain type has no unmarshalling methods.
-func decodePlain(body []byte, v any) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the JSON library panicked, which is a bug in DistGear: %v", p)
-		}
-	}()
-	return fast.Unmarshal(body, v)
-}
 
 // decodeInterface decodes raw or binary data into an any, as a string or a []byte.
 func (ti *typeInfo) decodeInterface(tag byte, body []byte, v any) error {
@@ -341,7 +275,7 @@ func payloadToJSON(data []byte) (json.RawMessage, error) {
 		}
 		return bytes.Clone(userjson.Unmarked(body)), nil
 	case tag == TagRaw && utf8.Valid(body):
-		return fast.AppendEscape(make([]byte, 0, len(body)+2), string(body), fast.EscapeHTML), nil
+		return json.Marshal(string(body))
 	case tag == TagRaw, tag == TagBinary:
 		b := make([]byte, 0, base64.StdEncoding.EncodedLen(len(body))+2)
 		b = base64.StdEncoding.AppendEncode(append(b, '"'), body)

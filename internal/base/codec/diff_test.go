@@ -21,7 +21,7 @@ import (
 
 var rounds = flag.Int("rounds", 12_000, "of TestLikeEncodingJSON, over all types")
 
-// Types of every shape, whichever library they go to.
+// Types of every shape.
 type (
 	inner struct {
 		A int            `json:"a,omitempty"`
@@ -126,7 +126,7 @@ func TestLikeEncodingJSON(t *testing.T) {
 			t.Fatalf("seed %d: %s: %+v\nours %v\ntheirs %v", s, typ, v.Elem(), err, wantErr)
 		case err == nil && len(got) == 0: // nil
 			want = []byte("null")
-		case err == nil && strings.ReplaceAll(string(got), `\ufffd`, "\ufffd") != "j"+string(want): // the fast library escapes what replaces invalid UTF-8
+		case err == nil && string(got) != "j"+string(want):
 			t.Fatalf("seed %d: %s\nours   %s\ntheirs  %s", s, typ, got, want)
 		case err != nil:
 			want = []byte(`{}`)

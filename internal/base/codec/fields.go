@@ -2,19 +2,18 @@ package codec
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"math"
 	"math/bits"
 	"reflect"
 	"strconv"
 	"strings"
 	"unsafe"
-
-	fast "github.com/segmentio/encoding/json"
 )
 
 // field is a field of a struct that contains only booleans, numbers and strings. Most inputs and
 // results are such structs, so this file encodes them directly, and decodes JSON that looks exactly
-// like its own output. Anything else is left to the libraries: escapes, a different order, spaces,
+// like its own output. Anything else is left to encoding/json: escapes, a different order, spaces,
 // unknown names, missing fields.
 type field struct {
 	key    string // the text before the value: `{"id":`, `,"name":`
@@ -22,14 +21,14 @@ type field struct {
 	info   typeInfo // only op and size are set
 }
 
-// scalarFields returns the fields of the plain struct t, or nil if one of them is not a scalar or has
-// options in its tag.
+// scalarFields returns the fields of the struct t, or nil if one of them is not a scalar, is embedded, or has
+// methods for JSON, options in its tag or an unusual name.
 func scalarFields(t reflect.Type) []field {
 	var fs []field
-	for i := range t.NumField() {
-		sf := t.Field(i)
+	seen := map[string]bool{}
+	for sf := range t.Fields() {
 		tag := sf.Tag.Get("json")
-		if !sf.IsExported() || tag == "-" {
+		if !sf.IsExported() && !sf.Anonymous || tag == "-" {
 			continue
 		}
 
@@ -37,6 +36,11 @@ func scalarFields(t reflect.Type) []field {
 		if name == "" {
 			name = sf.Name
 		}
+		if sf.Anonymous || hasText(sf.Type) || sf.Type == reflect.TypeFor[json.Number]() || !isPlainName(name) || seen[name] {
+			return nil
+		}
+		seen[name] = true
+
 		f := field{key: `,"` + name + `":`, offset: sf.Offset, info: typeInfo{size: uint8(sf.Type.Size())}}
 		if len(fs) == 0 {
 			f.key = "{" + f.key[1:]
@@ -63,7 +67,15 @@ func scalarFields(t reflect.Type) []field {
 	return fs
 }
 
-// appendFields appends the JSON of the struct at p. It returns false for a NaN or an infinity.
+// isPlainName reports whether JSON writes a field's name as it is.
+func isPlainName(name string) bool {
+	return !strings.ContainsFunc(name, func(c rune) bool {
+		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' && c != '-' && c != '.'
+	})
+}
+
+// appendFields appends the JSON of the struct at p. It returns false for a NaN, an infinity, and a string that may
+// need escapes.
 func appendFields(dst []byte, fs []field, p unsafe.Pointer) ([]byte, bool) {
 	for i := range fs {
 		f := &fs[i]
@@ -74,8 +86,7 @@ func appendFields(dst []byte, fs []field, p unsafe.Pointer) ([]byte, bool) {
 		case opString:
 			s := *(*string)(at)
 			if unescapedLen(unsafe.Slice(unsafe.StringData(s), len(s)), true) < len(s) {
-				dst = fast.AppendEscape(dst, s, fast.EscapeHTML)
-				continue
+				return dst, false
 			}
 			dst = append(dst, '"')
 			dst = append(dst, s...)

@@ -30,7 +30,7 @@ func (ti *typeInfo) marshal(p any) (data []byte, err error) {
 		}
 	}()
 
-	if data, err = ti.marshalWithUnknown(p); err != nil {
+	if data, err = ti.appendWithUnknown(nil, p); err != nil {
 		return nil, ti.encodeError(err)
 	}
 	if err := ti.lossError(p, data); err != nil {

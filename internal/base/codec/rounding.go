@@ -12,7 +12,7 @@ func (ti *typeInfo) rounding(data []byte, p any) *Change {
 		return nil
 	}
 
-	again, err := ti.marshalJSON(p)
+	again, err := ti.appendJSON(nil, p)
 	if err != nil {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding"
 	"encoding/json"
 	"reflect"
-	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +25,6 @@ const (
 	opRawJSON             // json.RawMessage
 	opBinary              // MarshalBinary
 	opInterface           // as its dynamic value
-	opPlain               // JSON by the fast library
 	opJSON                // JSON by encoding/json
 	opRefused             // not at all; see typeInfo.fault
 )
@@ -41,7 +39,7 @@ type typeInfo struct {
 	size       uint8   // bytes of a number
 	copies     bool    // see Copies
 	nilIsEmpty bool    // nil is encoded as the empty payload
-	fields     []field // set for a plain struct of scalars
+	fields     []field // set for a struct of scalars
 	fault      error   // why values cannot be sent
 
 	loss              *lossCheck // nil if no value can lose a part
@@ -100,11 +98,8 @@ func newTypeInfo(t reflect.Type) *typeInfo {
 		ti.op, ti.size = opUint, uint8(t.Size())
 	case k == reflect.Float32 || k == reflect.Float64:
 		ti.op, ti.size = opFloat, uint8(t.Size())
-	case isPlain(t, nil):
-		ti.op = opPlain
-		if k == reflect.Struct {
-			ti.fields = scalarFields(t)
-		}
+	case k == reflect.Struct:
+		ti.fields = scalarFields(t)
 	}
 
 	switch t.Kind() {
@@ -170,83 +165,4 @@ func copiesByAssignment(t reflect.Type) bool {
 		return true
 	}
 	return false
-}
-
-// isPlain reports whether the fast library reads and writes t as encoding/json does, but for hasText. It
-// excludes types for which the two are known to differ, and types whose values can be cyclic or
-// arbitrarily deep, which only encoding/json survives. outer lists the types that enclose t.
-func isPlain(t reflect.Type, outer []reflect.Type) bool {
-	if hasText(t) || t == reflect.TypeFor[json.Number]() || t == reflect.TypeFor[time.Duration]() {
-		return false
-	}
-
-	switch k := t.Kind(); k {
-	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64:
-		return true
-	case reflect.Pointer, reflect.Slice, reflect.Map, reflect.Struct:
-		for _, o := range outer {
-			if o == t {
-				return false // recursive
-			}
-		}
-		outer = append(outer, t)
-
-		switch {
-		case k == reflect.Struct:
-			return hasPlainFields(t, outer)
-		case k == reflect.Map && t.Key() != reflect.TypeFor[string]():
-			return false
-		case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
-			return t.Elem() == reflect.TypeFor[byte]()
-		}
-		return isPlain(t.Elem(), outer)
-	default:
-		return k >= reflect.Int && k <= reflect.Uint64
-	}
-}
-
-// hasPlainFields is isPlain for a struct.
-func hasPlainFields(t reflect.Type, outer []reflect.Type) bool {
-	seen := make(map[string]bool)
-	for i := range t.NumField() {
-		sf := t.Field(i)
-		if sf.Anonymous {
-			return false
-		}
-		tag, tagged := sf.Tag.Lookup("json")
-		if !sf.IsExported() || tag == "-" {
-			continue
-		}
-
-		name, options, _ := strings.Cut(tag, ",")
-		if name == "" {
-			name = sf.Name
-		}
-		if tagged && options != "" && options != "omitempty" || !isPlainName(name) {
-			return false
-		}
-
-		// If two names differ only in case, the libraries may match a third spelling differently.
-		if name = strings.ToLower(name); seen[name] {
-			return false
-		}
-		seen[name] = true
-
-		if !isPlain(sf.Type, outer) {
-			return false
-		}
-	}
-	return true
-}
-
-// isPlainName rejects field names that need escaping, and non-ASCII ones, whose case folding is
-// subtle.
-func isPlainName(s string) bool {
-	for i := range len(s) {
-		c := s[i]
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' && c != '-' && c != '.' {
-			return false
-		}
-	}
-	return s != ""
 }

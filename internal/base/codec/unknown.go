@@ -1,11 +1,8 @@
 package codec
 
 import (
-	"bytes"
 	"encoding/json"
 	"reflect"
-
-	fast "github.com/segmentio/encoding/json"
 
 	"github.com/distgear/distgear/internal/base/userjson"
 )
@@ -63,13 +60,13 @@ func (ti *typeInfo) noteUnknown(p any, data []byte) {
 	}
 }
 
-// marshalWithUnknown returns the JSON of *p with the unknown part that it keeps.
-func (ti *typeInfo) marshalWithUnknown(p any) ([]byte, error) {
-	data, err := ti.marshalJSON(p)
+// appendWithUnknown appends the JSON of *p with the unknown part that it keeps.
+func (ti *typeInfo) appendWithUnknown(dst []byte, p any) ([]byte, error) {
+	out, err := ti.appendJSON(dst, p)
 	if field := ti.unknownField(p); field != nil && err == nil {
-		data = ti.known.merge(data, []byte(*field))
+		out = append(out[:len(dst)], ti.known.merge(out[len(dst):], []byte(*field))...)
 	}
-	return data, err
+	return out, err
 }
 
 // KeepsUnknown reports whether values of T keep their unknown part.
@@ -81,7 +78,7 @@ func (o Of[T]) DropsUnknown() bool { return o.lookup().known != nil && !o.KeepsU
 // UnknownIn returns the part of a value's JSON that T lacks.
 func (o Of[T]) UnknownIn(data []byte) UnknownFields {
 	ti := o.lookup()
-	if ti.known == nil || !isShallow(data) {
+	if ti.known == nil {
 		return ""
 	}
 	return ti.known.unknownIn(ti.withCurrentNames(data))
@@ -198,25 +195,16 @@ func appendMember(object []byte, name string, value []byte) []byte {
 	if len(object) == 0 {
 		separator = '{'
 	}
-	object = fast.AppendEscape(append(object, separator), name, fast.EscapeHTML)
-	return append(append(object, ':'), value...)
+	quoted, _ := json.Marshal(name) // a string is always encoded
+	return append(append(append(append(object, separator), quoted...), ':'), value...)
 }
 
-// eachMember calls f for the members of a JSON object, in their order. It ignores other values, and
-// stops at what is malformed. The names and values share the memory of object.
+// eachMember calls f for the members of a JSON object, in their order. It ignores other values. The values share the
+// memory of object.
 func eachMember(object []byte, f func(name string, value []byte)) {
-	var name string
-	var value json.RawMessage
-
-	rest := bytes.TrimSpace(object)
-	for before := byte('{'); len(rest) > 0 && rest[0] == before; before = ',' {
-		var err error
-		if rest, err = fast.Parse(rest[1:], &name, fast.DontCopyString); err != nil || len(rest) == 0 || rest[0] != ':' {
-			return
+	for at, value := range parts(object, 0) {
+		if at.isObject {
+			f(at.name(), value)
 		}
-		if rest, err = fast.Parse(rest[1:], &value, fast.DontCopyRawMessage); err != nil {
-			return
-		}
-		f(name, value)
 	}
 }

@@ -122,10 +122,6 @@ var moduleRules = []moduleRule{
 		reason: "package disk hides the storage engine",
 	},
 	{
-		imports: "github.com/segmentio/encoding/...", users: "internal/base/codec",
-		reason: "package codec knows for which types it agrees with encoding/json",
-	},
-	{
 		imports: "github.com/netresearch/go-cron", users: "internal/base/cron",
 		reason: "package cron defines what a schedule means",
 	},
