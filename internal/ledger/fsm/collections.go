@@ -106,7 +106,7 @@ func (x *sharedMap) due() int64      { return x.Due() }
 
 func (x *sharedMap) tick(c *call) {
 	most := math.MaxInt
-	if c.sweeps() {
+	if c.rules.Sweeps {
 		most = c.share
 	}
 	x.Sweep(&c.valueEffects, c.now, most)

@@ -33,12 +33,10 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() work.Call {
-	x := work.Call{Op: c.op, Now: c.wallTime(), Ledger: c, Sweeps: c.sweeps(), KeepsAll: c.keepsAll(), NoRoom: c.full}
+	x := work.Call{Op: c.op, Now: c.wallTime(), Ledger: c, Rules: c.rules, NoRoom: c.full}
 	if c.refusesIDs {
 		x.NoRoom, x.NoMemory = true, true
 	}
-	x.Deploys, x.Workflows = c.level >= proto.LevelDeploys, c.hasWorkflows()
-	x.Checks = c.level >= proto.LevelChecks || c.cfg.Deliver != nil // a process that is alone has no older replicas
 	if c.ses != nil {
 		x.By = c.ses.id
 	}
@@ -310,7 +308,7 @@ func (c *call) Unacknowledged(of machine.Session) int {
 func (s *State) acknowledge(ses *session, n uint64) {
 	wasFull := ses.out.size >= leaseWindow
 	ses.out.ack(min(n, ses.out.last))
-	if !wasFull || ses.out.size >= leaseWindow || s.level < proto.LevelChecks || !s.workers[ses.id] {
+	if !wasFull || ses.out.size >= leaseWindow || !s.rules.Checks || !s.workers[ses.id] {
 		return
 	}
 

@@ -14,6 +14,7 @@ import "github.com/distgear/distgear/internal/ledger/proto"
 // historyState is the part of a State that describes the cluster.
 type historyState struct {
 	level       proto.Level // 0: none was logged
+	rules       proto.Rules // see setLevel
 	termBegan   int64       // ms since 1970; 0 below proto.LevelHistory
 	numberFloor uint64      // numberFloorAt(termBegan)
 	erasure     proto.Erasure
@@ -33,9 +34,18 @@ func numberFloorAt(termBegan int64) uint64 { return uint64(max(termBegan-numberE
 // Level returns the cluster's feature level, or 0 if the log has none.
 func (s *State) Level() proto.Level { return s.level }
 
-// hasWorkflows reports whether proto.LevelWorkflows applies. A process that is alone has no older replicas to
-// agree with.
-func (s *State) hasWorkflows() bool { return s.level >= proto.LevelWorkflows || s.cfg.Deliver != nil }
+// setLevel sets the feature level, and the rules that follow from it.
+func (s *State) setLevel(level proto.Level) {
+	s.level, s.rules = level, level.Rules()
+
+	// A state without a log has no level, and no replica to agree with. It takes the rules for what it keeps.
+	switch r := &s.rules; {
+	case s.cfg.Deliver != nil:
+		r.KeepsAll, r.Workflows, r.Checks, r.Strict = true, true, true, true
+	case s.cfg.Volatile:
+		r.Heaps, r.Copies, r.StateTools = true, true, true
+	}
+}
 
 // TermBegan returns the latest beginning of a term that the log has, in ms since 1970, or 0.
 func (s *State) TermBegan() int64 { return s.termBegan }
@@ -52,20 +62,20 @@ func (s *State) NeedsSnapshot() bool { return s.level == proto.LevelTransactions
 // number ever falls.
 func (s *State) applyCluster(extension []byte) {
 	level, termBegan := proto.ClusterFields(extension)
-	before := s.level
-	s.level = max(s.level, level)
-	if s.level < proto.LevelHistory {
-		return // an older replica would go on with the numbers that it has
+	before := s.rules
+	s.setLevel(max(s.level, level))
+	if !s.rules.Sweeps {
+		return
 	}
 
 	s.termBegan = max(s.termBegan, termBegan)
 	s.numberFloor = numberFloorAt(s.termBegan)
 	s.token = max(s.token, uint64(s.termBegan)<<proto.TokenBits)
 
-	if s.level < proto.LevelRetention {
+	if !s.rules.KeepsAll {
 		return
 	}
-	if before < proto.LevelRetention {
+	if !before.KeepsAll {
 		for _, m := range s.roster.Members() {
 			s.rememberKinds(m.Kinds)
 		}
@@ -93,7 +103,7 @@ func (s *State) raiseNumbers(o *object) {
 // isFromOtherHistory reports whether an entry acknowledges outputs that this state never had. Its
 // node has seen a future that a restore has removed.
 func (s *State) isFromOtherHistory(ses *session, e *proto.Entry) bool {
-	return e.Ack > ses.out.last && s.level >= proto.LevelHistory
+	return e.Ack > ses.out.last && s.rules.Sweeps
 }
 
 // reservedBits is numberBits for the numbers that counters reserve. People read and type them, in the

@@ -29,7 +29,7 @@ func (s *State) checkInvariants() {
 }
 
 func (s *State) wakers() work.Wakers {
-	w := work.Wakers{Serves: s.roster.Serves, ChecksTickets: s.level >= proto.LevelChecks || s.cfg.Deliver != nil}
+	w := work.Wakers{Serves: s.roster.Serves, ChecksTickets: s.rules.Checks}
 	if tickets := s.executor(proto.LimitsExecutor); tickets != nil {
 		w.Tickets = &tickets.Executor
 	}

@@ -29,7 +29,7 @@ type pressure struct {
 
 // notePressure is called when c has added an output to a session's outbox.
 func (c *call) notePressure(to *session) {
-	if to.out.size > maxOutbox && c.level < proto.LevelChecks {
+	if to.out.size > maxOutbox && !c.rules.Checks {
 		c.overflowed = append(c.overflowed, to)
 	}
 	if to.out.size > maxBacklog && c.admitting && c.ses != nil {
@@ -90,5 +90,5 @@ func (s *State) reportEviction(ses *session, reason string) {
 
 // isEvicted reports whether a session that ends now is ended for its outbox. Its tasks are not to blame then.
 func (s *State) isEvicted(ses *session) bool {
-	return s.level >= proto.LevelChecks && ses.out.size > maxBacklog
+	return s.rules.Checks && ses.out.size > maxBacklog
 }

@@ -29,7 +29,7 @@ func (s *State) SetPressure(p proto.Pressure) { s.measured, s.isMeasured = p, tr
 
 // appendPressureVerdict appends the entry that the writer must log, unless the latest verdict stands.
 func (s *State) appendPressureVerdict(entries [][]byte) [][]byte {
-	if !s.isMeasured || s.measured == s.pressure || s.level < proto.LevelChecks {
+	if !s.isMeasured || s.measured == s.pressure || !s.rules.Checks {
 		return entries
 	}
 	return append(entries, proto.AppendPressure(nil, s.measured))
@@ -53,7 +53,7 @@ func (s *State) appendPressureField(extension []byte) []byte {
 // applyPressureField applies the field of a snapshot or of a verdict, if the extension has one.
 func (s *State) applyPressureField(extension []byte) {
 	field, ok := binenc.Field(extension, proto.TagPressure)
-	if !ok || s.level < proto.LevelChecks {
+	if !ok || !s.rules.Checks {
 		return
 	}
 
@@ -75,7 +75,7 @@ func (s *State) noteRefusedPut(of machine.Session, req uint64) {
 
 // removeWorkFlag removes proto.ByWork from the handle of c.op, and reports whether it was there.
 func (c *call) removeWorkFlag() (byWork bool) {
-	if c.op.Handle&proto.ByWork == 0 || c.level < proto.LevelChecks {
+	if c.op.Handle&proto.ByWork == 0 || !c.rules.Checks {
 		return false
 	}
 	c.op.Handle -= proto.ByWork

@@ -72,9 +72,9 @@ func (x *wovenProgram) apply(c *call) {
 // lastRole returns the greatest role that all replicas know.
 func (s *State) lastRole() program.Role {
 	switch {
-	case s.level >= proto.LevelStateTools || s.cfg.Volatile:
+	case s.rules.StateTools:
 		return program.Importer
-	case s.level >= proto.LevelCopies:
+	case s.rules.Copies:
 		return program.Copy
 	}
 	return program.Member

@@ -11,7 +11,7 @@ import (
 
 // change applies a VerbProgramChange.
 func (x *wovenProgram) change(c *call) {
-	if c.level < proto.LevelStateTools && !c.cfg.Volatile || !x.HasRoots() {
+	if !c.rules.StateTools || !x.HasRoots() {
 		c.invalid()
 		return
 	}

@@ -45,7 +45,7 @@ func (x *wovenProgram) bind(s *State, o *object) {
 	x.Configure(heap.Config{
 		Store:     func() heap.Store { return s.tableOf(o) },
 		Memory:    x.memoryShare,
-		KeepsPace: func() bool { return s.level >= proto.LevelStateTools || s.cfg.Volatile },
+		KeepsPace: func() bool { return s.rules.StateTools },
 	})
 }
 
@@ -144,7 +144,7 @@ func (x *wovenProgram) tick(c *call) {
 
 // fetch applies a VerbProgramFetch.
 func (x *wovenProgram) fetch(c *call) {
-	if c.level < proto.LevelHeap && !c.cfg.Volatile || len(c.op.Val) != protocol.FetchSize {
+	if !c.rules.Heaps || len(c.op.Val) != protocol.FetchSize {
 		c.invalid()
 		return
 	}

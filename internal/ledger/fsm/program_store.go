@@ -4,7 +4,6 @@ import (
 	"iter"
 	"strconv"
 
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/program/heap"
 	"github.com/distgear/distgear/internal/machine/program/pages"
@@ -36,7 +35,7 @@ func (x *wovenProgram) writeStore(c *call) {
 	tbl, applied := c.table(), 0
 	for r, budget := (protocol.Reader{Rest: c.op.Val}), maxDropped; len(r.Rest) > 0 && budget > 0; {
 		change, ok := pages.ReadChange(&r)
-		if !ok || len(change.Key) > table.MaxKey || c.level >= proto.LevelHeap && !isStoreKey(change.Key) {
+		if !ok || len(change.Key) > table.MaxKey || c.rules.Heaps && !c.cfg.Volatile && !isStoreKey(change.Key) {
 			c.invalid()
 			return
 		}

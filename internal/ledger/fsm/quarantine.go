@@ -66,7 +66,7 @@ func (q *quarantine) reason() string {
 
 // applyCheckFields applies the fields of an EntryCluster that came with proto.LevelChecks.
 func (s *State) applyCheckFields(extension []byte) {
-	if s.level < proto.LevelChecks {
+	if !s.rules.Checks {
 		return
 	}
 

@@ -46,7 +46,7 @@ func (s *State) ArchivedBytes() (bytes int64) {
 
 // judgeRoom returns the verdict that the writer must log, or 0 if the last one stands.
 func (s *State) judgeRoom() proto.Room {
-	if s.cfg.RetainBytes == nil || !s.keepsAll() || !s.full && (s.judgedAt == s.now || len(s.tables) == 0) {
+	if s.cfg.RetainBytes == nil || !s.rules.KeepsAll || !s.full && (s.judgedAt == s.now || len(s.tables) == 0) {
 		return 0
 	}
 	s.judgedAt = s.now
@@ -74,13 +74,9 @@ func (s *State) applyRoom(verdict proto.Room) {
 			s.beforeChange(o)
 			x := o.stateMachine.(*executor)
 			for n := 0; n < shedPerEntry && x.CanShed(); n++ {
-				x.Shed(s.hasWorkflows())
+				x.Shed(s.rules.Workflows)
 			}
 			s.scheduleTick(o)
 		}
 	}
 }
-
-// keepsAll reports whether executors keep each ended task for its whole time. A process that is alone has
-// no older replicas to agree with.
-func (s *State) keepsAll() bool { return s.level >= proto.LevelRetention || s.cfg.Deliver != nil }

@@ -57,7 +57,7 @@ const maxKnownKinds = 10_000
 
 // rememberKinds records that a member handles kinds. A step waits for a worker only if one has ever done so.
 func (s *State) rememberKinds(kinds []string) {
-	if s.level < proto.LevelRetention {
+	if !s.rules.KeepsAll || s.cfg.Deliver != nil {
 		return
 	}
 	for _, kind := range kinds {

@@ -40,7 +40,7 @@ func (a *askedSizes) setSmaller(id machine.Session, size uint64) {
 
 // acceptsParam reports whether an object that has one parameter may be opened with another.
 func (s *State) acceptsParam(kind proto.Kind, have, want uint64) bool {
-	return have == want || s.level >= proto.LevelDeploys && kind.Resizes(have, want)
+	return have == want || s.rules.Deploys && kind.Resizes(have, want)
 }
 
 // admitOpener reports whether c.op, a VerbOpen, fits an existing object. Otherwise it answers c.op.

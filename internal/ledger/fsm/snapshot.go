@@ -249,7 +249,7 @@ func (x *snapshot) writeHead() {
 	}
 	x.end(binenc.AppendBytes(b, x.roster.AppendBinary(nil)))
 
-	if x.level >= proto.LevelHistory {
+	if x.rules.Sweeps {
 		x.end(x.appendRetentionFields(proto.AppendClusterFields(x.begin(recFields), x.level, x.termBegan)))
 	}
 }
@@ -587,7 +587,8 @@ func (x *restorer) readHead(r *binenc.Reader) error {
 	for i := range n {
 		x.floors[i] = r.Uvarint()
 	}
-	x.level, x.floors[0] = proto.Level(x.floors[0]), 0 // see writeHead
+	x.setLevel(proto.Level(x.floors[0])) // see writeHead
+	x.floors[0] = 0
 	x.levelSaved = x.level != 0
 	return x.roster.Restore(r.Bytes())
 }

@@ -240,6 +240,7 @@ func (s *State) reset() {
 		sessions: map[machine.Session]*session{}, names: map[string]*object{}, timed: map[*object]struct{}{}, workers: map[machine.Session]bool{}}
 	s.pool, s.tables = table.NewPool(s.cfg.Engine), map[*object]*table.Map{}
 	s.heaps, s.knownKinds = map[*wovenProgram]struct{}{}, map[string]struct{}{}
+	s.setLevel(0)
 }
 
 // nextToken returns a new token. Tokens grow with every call, with the ledger's time and with each
@@ -289,7 +290,7 @@ func (s *State) Apply(now int64, entry []byte) {
 
 func (s *State) applyEntry(now int64, entry []byte) {
 	// All entries of a round have the same time. So they share one slice of what is due.
-	mayTick := len(entry) == 0 || !s.cfg.Volatile && (now > s.now || !s.sweeps())
+	mayTick := len(entry) == 0 || !s.cfg.Volatile && (now > s.now || !s.rules.Sweeps)
 	s.now = max(s.now, now)
 	if s.due != 0 && s.due <= s.now && mayTick {
 		s.tick()
@@ -561,7 +562,7 @@ func (c *call) destroyObject() {
 	// Other kinds have always notified their openers. A node that is not notified would keep its handle.
 	switch c.obj.kind {
 	case proto.KindQueue, proto.KindMap, proto.KindSpace, proto.KindLatch, proto.KindWaitGroup:
-		if c.level >= proto.LevelDeploys {
+		if c.rules.Deploys {
 			c.notifyGone()
 		}
 	default:
@@ -596,7 +597,7 @@ func (s *State) endSession(ses *session) {
 		s.linger(ses)
 		return
 	}
-	if len(ses.handles) > closedPerTick && s.sweeps() {
+	if len(ses.handles) > closedPerTick && s.rules.Sweeps {
 		s.beginEnding(ses)
 		return
 	}

@@ -17,10 +17,6 @@ const (
 	minSweptPerObj = 4
 )
 
-// sweeps reports whether ticks do a slice of what is due. Older hubs do all of it, and would number
-// revisions and outputs differently.
-func (s *State) sweeps() bool { return s.level >= proto.LevelHistory }
-
 // sweepShare returns how many elements each object sweeps in a tick for so many objects.
 func sweepShare(objects int) int { return max(sweptPerTick/max(objects, 1), minSweptPerObj) }
 
@@ -28,7 +24,7 @@ func sweepShare(objects int) int { return max(sweptPerTick/max(objects, 1), minS
 // nothing.
 func (s *State) sweepBefore(o *object, op *proto.Op) {
 	x, ok := o.stateMachine.(*sharedMap)
-	if !ok || !x.HasOverdue(s.now) || !s.sweeps() {
+	if !ok || !x.HasOverdue(s.now) || !s.rules.Sweeps {
 		return
 	}
 

@@ -219,7 +219,7 @@ func (s *State) holds(obj *object, o *proto.Op) bool {
 		return x.Value() == int64(o.A)
 	case *queue:
 		if o.Verb == proto.IfQueueLen {
-			if items, n := binary.Uvarint(o.Val); n > 0 && s.level >= proto.LevelDeploys {
+			if items, n := binary.Uvarint(o.Val); n > 0 && s.rules.Deploys {
 				return uint64(x.Room(x.bound)) < items
 			}
 			return o.A <= uint64(x.Length()) && uint64(x.Length()) <= o.B

@@ -23,7 +23,7 @@ type draftedTask struct {
 // checkExecutorStep is checkStep for an executor.
 func (c *call) checkExecutorStep(d *draft, st *step, x *executor) proto.Verdict {
 	switch {
-	case !c.hasWorkflows() || !st.byName:
+	case !c.rules.Workflows || !st.byName:
 		return proto.Malformed
 	case st.op.Verb == proto.VerbTaskWatch:
 		return unless(st.op.A == proto.ReadTask, proto.Malformed)

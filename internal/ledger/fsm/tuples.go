@@ -55,7 +55,7 @@ func (x *tupleSpace) apply(c *call) {
 
 // settle ends an operation, or the steps of a transaction.
 func (x *tupleSpace) settle(c *call) {
-	if x.written > 0 && c.sweeps() {
+	if x.written > 0 && c.rules.Sweeps {
 		x.Sweep(&c.recordEffects, c.now, 2*x.written)
 	}
 	x.written = 0
@@ -74,8 +74,8 @@ func (x *tupleSpace) applyQuery(c *call) {
 	}
 }
 
-// readsLeniently reports whether patterns are lenient, which older hubs do not know.
-func (s *State) readsLeniently() bool { return s.level >= proto.LevelHistory || s.cfg.Deliver != nil }
+// readsLeniently reports whether patterns are lenient.
+func (s *State) readsLeniently() bool { return s.rules.Sweeps || s.cfg.Deliver != nil }
 
 // parseQuery parses a query as this ledger understands it, and reports whether it is valid.
 func (s *State) parseQuery(q *tuples.Query, encoded []byte) bool {
@@ -84,8 +84,8 @@ func (s *State) parseQuery(q *tuples.Query, encoded []byte) bool {
 		q.SetLenient()
 	}
 
-	// An older replica finds the flag of an exact number malformed.
-	return valid && (s.level >= proto.LevelDeploys || s.cfg.Deliver != nil || !q.IsExact())
+	// In an old log, the flag of an exact number is malformed.
+	return valid && (s.rules.Deploys || s.cfg.Deliver != nil || !q.IsExact())
 }
 
 func (x *tupleSpace) abandon(c *call, who machine.Who) { x.Abandon(&c.recordEffects, who) }
@@ -102,7 +102,7 @@ func (x *tupleSpace) floor() uint64   { return x.Revision() }
 func (x *tupleSpace) due() int64      { return x.Due() }
 
 func (x *tupleSpace) tick(c *call) {
-	if c.sweeps() {
+	if c.rules.Sweeps {
 		x.Sweep(&c.recordEffects, c.now, c.share)
 	} else {
 		x.Tick(&c.recordEffects, c.now)

@@ -39,6 +39,9 @@ const (
 	// docs/reference/hubs/feature-levels.md.
 	LevelStrict
 
+	// MinLevel is the lowest level of hubs, nodes and builds that this program works with. Lower levels occur only in
+	// stored data.
+	MinLevel = LevelChecks
 	// MaxLevel is the highest level that this program understands.
 	MaxLevel = LevelStrict
 )

@@ -71,9 +71,6 @@ type Ledger interface {
 	// Unacknowledged returns how many bytes of outputs a session has not acknowledged.
 	Unacknowledged(of machine.Session) int
 
-	// Level returns the cluster's feature level.
-	Level() proto.Level
-
 	// Table returns the executor's table, which it creates at the first call, and a codec for its archive.
 	Table() (*table.Map, *archive.Codec)
 
@@ -98,19 +95,16 @@ type Ledger interface {
 
 // Call is an input of an Executor: an operation, a tick, or a change of a session.
 type Call struct {
-	Op        proto.Op        // zero: no operation
-	By        machine.Session // the session that sent the operation or has changed; 0: none
-	Now       int64           // executor time in ms; the hub's wall clock, as the log records it
-	Ledger    Ledger
-	Observed  bool // lifecycle events have subscribers; see Ledger.Publish
-	Sweeps    bool // ticks are calls of Sweep
-	KeepsAll  bool // proto.LevelRetention applies
-	Deploys   bool // proto.LevelDeploys applies
-	Workflows bool // proto.LevelWorkflows applies
-	Checks    bool // proto.LevelChecks applies
-	Evicted   bool // in Expire: the hub has ended the session for its outbox
-	NoRoom    bool // the ledger cannot keep further tasks
-	NoMemory  bool // the reason for NoRoom is the hubs' memory, and not the size of the archives
+	proto.Rules
+
+	Op       proto.Op        // zero: no operation
+	By       machine.Session // the session that sent the operation or has changed; 0: none
+	Now      int64           // executor time in ms; the hub's wall clock, as the log records it
+	Ledger   Ledger
+	Observed bool // lifecycle events have subscribers; see Ledger.Publish
+	Evicted  bool // in Expire: the hub has ended the session for its outbox
+	NoRoom   bool // the ledger cannot keep further tasks
+	NoMemory bool // the reason for NoRoom is the hubs' memory, and not the size of the archives
 }
 
 func (c *Call) who() machine.Who { return machine.Who{Session: c.By, Req: c.Op.Req} }

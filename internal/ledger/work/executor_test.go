@@ -45,7 +45,6 @@ func (l *testLedger) NoteDeletion()                               {}
 func (l *testLedger) Timekeeper(int64) machine.Session            { return 0 }
 func (l *testLedger) Node(machine.Session) string                 { return "node" }
 func (l *testLedger) Unacknowledged(machine.Session) int          { return 0 }
-func (l *testLedger) Level() proto.Level                          { return l.level }
 func (l *testLedger) Serves(string, []string) bool                { return false }
 func (l *testLedger) HasOlderHandler(string) bool                 { return false }
 func (l *testLedger) Knows(string) uint64                         { return 0 }
@@ -70,8 +69,7 @@ func (l *testLedger) Emit(to machine.Who, o *proto.Output) {
 func (l *testLedger) call(op proto.Op) *Call {
 	l.outputs = nil
 	return &Call{
-		Op: op, By: 7, Now: l.now, Ledger: l, Sweeps: true, KeepsAll: true,
-		Deploys: l.level >= proto.LevelDeploys, Workflows: l.level >= proto.LevelWorkflows, Checks: l.level >= proto.LevelChecks,
+		Op: op, By: 7, Now: l.now, Ledger: l, Rules: max(l.level, proto.LevelRetention).Rules(),
 	}
 }
 

@@ -72,7 +72,7 @@ func (x *Executor) beginRuns(c *Call) {
 		if c.Op.A&proto.SubmitForks != 0 {
 			r.Fork(slices.Clone(c.Op.Key))
 		}
-		if c.Op.B != 0 && c.Ledger.Level() >= proto.LevelHistory {
+		if c.Op.B != 0 && c.Sweeps {
 			r.SetRaisedVersion(c.Op.B)
 		}
 

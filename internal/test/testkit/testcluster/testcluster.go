@@ -16,6 +16,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
@@ -39,6 +40,20 @@ func NewWithTTL(t testing.TB, ttl time.Duration, nodes geartest.Nodes) *geartest
 func Placements(t *testing.T, nodes geartest.Nodes, body func(t *testing.T, c *geartest.Cluster)) {
 	t.Helper()
 	geartest.Placements(t, withTTL(testkit.TTL, nodes), body)
+}
+
+// AtMinLevel returns nodes whose cluster stays at the lowest feature level, as it does until all hubs are upgraded.
+func AtMinLevel(nodes geartest.Nodes) geartest.Nodes {
+	configure := nodes.Configure
+	nodes.Configure = func(cfg *distgear.Config) {
+		if configure != nil {
+			configure(cfg)
+		}
+		if cfg.Serve != "" {
+			cfg.MaxLevel = int(proto.MinLevel)
+		}
+	}
+	return nodes
 }
 
 // withTTL sets the TTL of each node before the test's own Configure sees it.
