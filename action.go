@@ -75,11 +75,6 @@ type Action[In, Out any] struct {
 	// QueueTimeout limits that wait too, and there zero means no limit.
 	QueueTimeout time.Duration
 
-	// Queue takes the place of a QueueTimeout that is zero, and is otherwise ignored.
-	//
-	// Deprecated: Use [Action.QueueTimeout].
-	Queue time.Duration
-
 	// Retries is the number of further attempts after a failure. Zero means none or, with a
 	// Backoff.Total, any number.
 	Retries int
@@ -146,9 +141,6 @@ func (a *Action[In, Out]) attemptTimeout() time.Duration {
 	return orDefault(a.Timeout, defaultTimeout)
 }
 
-// queueTimeout returns how long an attempt may wait to start; zero means that the action sets no limit.
-func (a *Action[In, Out]) queueTimeout() time.Duration { return orDefault(a.QueueTimeout, a.Queue) }
-
 // mayRetry reports whether a failure can be followed by another attempt.
 func (a *Action[In, Out]) mayRetry() bool { return backoff.Policy(a.Backoff).Allows(a.Retries, 1) }
 
@@ -168,7 +160,7 @@ func (a *Action[In, Out]) checkTypes() error {
 
 // checkLimits returns an error if Timeout, Heartbeat, QueueTimeout, Retries or Backoff is out of range.
 func (a *Action[In, Out]) checkLimits() error {
-	if uint64(a.Timeout) <= uint64(durations.Max32) && a.queueTimeout() >= 0 && a.Retries >= 0 && a.Heartbeat >= 0 && a.Backoff == (Backoff{}) { // fast path
+	if uint64(a.Timeout) <= uint64(durations.Max32) && a.QueueTimeout >= 0 && a.Retries >= 0 && a.Heartbeat >= 0 && a.Backoff == (Backoff{}) { // fast path
 		return nil
 	}
 
@@ -176,13 +168,9 @@ func (a *Action[In, Out]) checkLimits() error {
 	if a.Retries < 0 {
 		retries = fmt.Errorf("its Retries %d are negative", a.Retries)
 	}
-	queueField := "its QueueTimeout"
-	if a.QueueTimeout == 0 {
-		queueField = "its Queue"
-	}
 	return errors.Join(
 		durations.Check("its Timeout", a.Timeout, durations.Max32),
-		durations.Check(queueField, a.queueTimeout(), math.MaxInt64),
+		durations.Check("its QueueTimeout", a.QueueTimeout, math.MaxInt64),
 		durations.Check("its Heartbeat", a.Heartbeat, math.MaxInt64),
 		retries,
 		backoff.Policy(a.Backoff).Check(),

@@ -122,13 +122,13 @@ func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callSt
 		return err
 	}
 
-	leave, err := n.awaitLeave(ctx, call, a.Name, a.queueTimeout())
+	leave, err := n.awaitLeave(ctx, call, a.Name, a.QueueTimeout)
 	if err != nil {
 		s.release()
 		return err
 	}
 	if s.cmd.Ticket = call.ticket; leave != nil {
-		s.cmd.Start = durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.queueTimeout(), defaultQueue)))
+		s.cmd.Start = durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.QueueTimeout, defaultQueue)))
 		defer func() {
 			if err != nil { // the command may not have reached a worker
 				leave.Withdraw()
@@ -144,7 +144,7 @@ func (a *Action[In, Out]) attemptCall(ctx context.Context, n *Node, call *callSt
 	s.cmd.Resumed = call.progress
 	lostAfter := a.attemptTimeout()
 	if lostAfter != 0 {
-		lostAfter = durations.Sum(orDefault(a.queueTimeout(), defaultQueue), lostAfter, wire.LostMargin)
+		lostAfter = durations.Sum(orDefault(a.QueueTimeout, defaultQueue), lostAfter, wire.LostMargin)
 	}
 	if err := n.roundTrip(ctx, &call.at, s, lostAfter, &call.report); err != nil {
 		return err
@@ -173,7 +173,7 @@ func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *send
 		Attempt: attempt,
 		Input:   s.buf,
 		Run:     durations.Millis32(a.attemptTimeout()),
-		Start:   durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.queueTimeout(), defaultQueue))),
+		Start:   durations.UnixMillis(n.hubTime(time.Now()).Add(orDefault(a.QueueTimeout, defaultQueue))),
 	}
 	return s, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/hub/dirsocket"
+	"github.com/distgear/distgear/internal/hub/hubapi"
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
@@ -78,8 +79,8 @@ func (n *Node) hostHub(ctx context.Context, conn *broker.ConnConfig) error {
 		return err
 	}
 
-	n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, started.Server()
-	n.api.AuditUploads = started.AuditUploads
+	n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, hubapi.Of(started).Server()
+	n.api.AuditUploads = hubapi.Of(started).AuditUploads
 	if conn.Server != nil {
 		n.hostedURL = started.URL()
 	}

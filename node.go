@@ -73,6 +73,8 @@ const (
 // A Node is a process's membership of a cluster, or a process that is alone. [Join] creates it and
 // [Node.Leave] ends it. It is safe for concurrent use.
 type Node struct {
+	nodeHandle // for nodeapi.Of
+
 	// A node goes through these phases, and never back:
 	//
 	//	joining   Join is running. session is nil; Config.Handlers are served already.
@@ -152,6 +154,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		done:  make(chan struct{}),
 		stop:  make(chan struct{}),
 	}
+	n.nodeHandle = nodeapi.NewHandle(&n.api)
 	n.id = transport.NewID(n.since)
 	if n.name == "" {
 		host, _ := os.Hostname() // an empty name has a fallback
@@ -313,11 +316,8 @@ func (n *Node) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-// Room returns the node's interface for the other packages of this module.
-//
-// Deprecated: Room is for DistGear's own packages. Its result has an internal type, which may change in
-// any release.
-func (n *Node) Room() *nodeapi.Node { return &n.api }
+// nodeHandle lets Node embed a nodeapi.Handle in an unexported field.
+type nodeHandle = nodeapi.Handle
 
 // Name returns the name of the node.
 func (n *Node) Name() cluster.NodeName { return n.name }

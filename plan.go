@@ -148,8 +148,8 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 
 	s.inner.Kind, s.inner.Formerly, s.inner.Undo = a.Name, a.Formerly, a.Undo != nil
 	s.inner.Idempotent, s.inner.Retries = a.Idempotent, int32(min(a.Retries, math.MaxInt32))
-	s.inner.Timeout, s.inner.Queue = a.attemptTimeout(), orDefault(a.queueTimeout(), defaultQueue)
-	s.inner.MaxWait, s.inner.Backoff = a.queueTimeout(), backoff.Policy(a.Backoff)
+	s.inner.Timeout, s.inner.Queue = a.attemptTimeout(), orDefault(a.QueueTimeout, defaultQueue)
+	s.inner.MaxWait, s.inner.Backoff = a.QueueTimeout, backoff.Policy(a.Backoff)
 	p.addStep(&s.inner, on, after)
 	return s
 }

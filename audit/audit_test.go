@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -29,7 +30,7 @@ func TestAudit(t *testing.T) {
 	event := &distgear.Event[string, int]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, how string) (int, error) {
 		switch how {
 		case "waits":
-			if err := r.Signal(ctx, "go", nil); err != nil {
+			if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 				return 0, err
 			}
 			_, err := r.Approve(ctx, "ship")
@@ -75,7 +76,7 @@ func TestAudit(t *testing.T) {
 					continue
 				}
 				got = append(got, strings.TrimSpace(strings.Join([]string{strings.TrimPrefix(string(e.What), "operator"), e.Name, e.Step, e.By, e.Text}, " ")))
-				if i == 0 || time.Since(e.At).Abs() > time.Minute || n.Room().Ledger.Alone() != (e.Node == "") {
+				if i == 0 || time.Since(e.At).Abs() > time.Minute || nodeapi.Of(n).Ledger.Alone() != (e.Node == "") {
 					t.Errorf("%d: %+v", i, e)
 				}
 			}
@@ -85,8 +86,8 @@ func TestAudit(t *testing.T) {
 		}
 
 		id := raise("waits")
-		ok(n.SignalRun(ctx, id, "other", nil)) // of a program, which does not say who
-		ok(n.SignalRun(anna, id, "go", nil))
+		ok(n.TellRun(ctx, id, distgear.Signal{Name: "other"})) // of a program, which does not say who
+		ok(n.TellRun(anna, id, distgear.Signal{Name: "go"}))
 		ok(n.ApproveRun(anna, id, "ship", record.Approval{Approved: true}))
 		becomes(id, record.OK)
 		check(id, "signal  anna go", "approve  anna ship")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
@@ -382,7 +383,7 @@ func TestBoard_DestroyFreesItsObjects(t *testing.T) {
 
 		testkit.Eventually(t, "the nodes keep only the objects that were destroyed last", func() bool {
 			runtime.GC()
-			return max(len(b.node.Room().Values()), len(other.node.Room().Values())) < 1024+64
+			return max(len(nodeapi.Of(b.node).Values()), len(nodeapi.Of(other.node).Values())) < 1024+64
 		})
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -106,7 +107,7 @@ func (b *Board) runJob(ctx, reporting context.Context, s *Source, j *job) error 
 		return b.report(reporting, j, Overtaken, err.Error())
 	case errors.Is(err, shared.ErrConflict):
 		return b.report(reporting, j, Overtaken, "what it had read was changed")
-	case (isSourceFailure(err) || errors.Is(err, distgear.ErrLeft)) && b.node.Room().IsLeaving():
+	case (isSourceFailure(err) || errors.Is(err, distgear.ErrLeft)) && nodeapi.Of(b.node).IsLeaving():
 		// The node may have refused the action a call or a lock. The worker ends, so that another node gets the offer.
 		return cmp.Or(b.report(reporting, j, Interrupted, distgear.ErrLeft.Error()), distgear.ErrLeft)
 	case isSourceFailure(err):

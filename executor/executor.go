@@ -172,7 +172,7 @@ func New(n *distgear.Node, name string) *Executor { return Config{}.New(n, name)
 
 // New is like the function [New], but configures the executor with c.
 func (c Config) New(n *distgear.Node, name string) *Executor {
-	api := n.Room()
+	api := nodeapi.Of(n)
 	e := api.Value(coreKey(name), func() any { return c.newCore(n, api, name) }).(*core) //nolint:forcetypeassert // it is ours
 	if e.cfg != c {
 		return &Executor{&core{node: n, api: api, name: name, cfg: c, fast: e.fast, queue: e.queue,

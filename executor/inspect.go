@@ -20,6 +20,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -170,7 +171,7 @@ func (o Ops) List(ctx context.Context, prefix string) iter.Seq2[Info, error] {
 // list returns the executors whose names begin with prefix. With tasks.ErrSilent it returns those
 // that it has found.
 func (o Ops) list(ctx context.Context, prefix string) ([]Info, error) {
-	all, err := tasks.ListExecutors(ctx, o.node.Room(), prefix)
+	all, err := tasks.ListExecutors(ctx, nodeapi.Of(o.node), prefix)
 	infos := make([]Info, len(all))
 	for i := range all {
 		infos[i] = executorInfo(&all[i])
@@ -305,12 +306,12 @@ func (o Ops) queuesOf(ctx context.Context, executor string) ([]Info, error) {
 // pages yields the answer of the source to q, page by page.
 func (s taskSource) pages(ctx context.Context, n *distgear.Node, q tasks.Query) iter.Seq2[tasks.Inspection, error] {
 	if s.node == "" {
-		return tasks.InspectLedger(ctx, n.Room(), q)
+		return tasks.InspectLedger(ctx, nodeapi.Of(n), q)
 	}
 
 	return func(yield func(tasks.Inspection, error) bool) {
 		for q := q; ; {
-			answers, silent, err := tasks.AskNodes(ctx, n.Room(), string(s.node), &tasks.NodeRequest{Query: q})
+			answers, silent, err := tasks.AskNodes(ctx, nodeapi.Of(n), string(s.node), &tasks.NodeRequest{Query: q})
 			switch {
 			case err != nil:
 			case len(silent) > 0:

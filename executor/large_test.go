@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -18,7 +19,7 @@ import (
 // stored is how many values of tasks that are not durable are in the object store.
 func stored(t *testing.T, n *distgear.Node) (count int) {
 	t.Helper()
-	s := n.Room().Ledger.ValueStore()
+	s := nodeapi.Of(n).Ledger.ValueStore()
 	if s == nil {
 		return 0
 	}

@@ -154,7 +154,7 @@ var (
 	slowOnce = &distgear.Action[int, string]{Name: "slow-once", Do: slow.Do}
 
 	keyed = &distgear.Action[struct{}, string]{Name: "keyed", Idempotent: true, Do: func(ctx context.Context, _ struct{}) (string, error) {
-		return distgear.KeyOf(ctx), nil
+		return distgear.IdempotencyKey(ctx), nil
 	}}
 	// grow is an action whose values must not be shared.
 	grow = &distgear.Action[[]int, []int]{Name: "grow", Idempotent: true, Do: func(_ context.Context, in []int) ([]int, error) {
@@ -183,6 +183,6 @@ var (
 
 // tried counts the attempts of a task at this worker.
 func tried(ctx context.Context) int {
-	v, _ := tries.LoadOrStore(distgear.KeyOf(ctx), new(atomic.Int64))
+	v, _ := tries.LoadOrStore(distgear.IdempotencyKey(ctx), new(atomic.Int64))
 	return int(v.(*atomic.Int64).Add(1))
 }

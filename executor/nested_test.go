@@ -118,7 +118,7 @@ func byMap(ctx context.Context, ex *executor.Executor) (all error) {
 }
 
 func byBatch(ctx context.Context, ex *executor.Executor) error {
-	batch := distgear.KeyOf(ctx)
+	batch := distgear.IdempotencyKey(ctx)
 	for i := range 4 {
 		if _, err := executor.Submit(ctx, ex, photo, 1, executor.Batch(batch), executor.ID(fmt.Sprint(batch, "-", i))); err != nil {
 			return err

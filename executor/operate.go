@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/spelling"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -156,12 +157,12 @@ func (t *TaskInfo) checkAllowed(verb uint64) error {
 
 // durableQueue returns a handle on an executor's queue in the ledger, without changing its limits.
 func (o Ops) durableQueue(executor string) *tasks.DurableQueue {
-	return tasks.NewDurableQueue(o.node.Room(), executor, tasks.Limits{}, false)
+	return tasks.NewDurableQueue(nodeapi.Of(o.node), executor, tasks.Limits{}, false)
 }
 
 // sendRequest asks a node to change its in-memory queue, and waits for the answer.
 func (o Ops) sendRequest(ctx context.Context, node cluster.NodeName, req *tasks.NodeRequest) error {
-	answers, silent, err := tasks.AskNodes(ctx, o.node.Room(), string(node), req)
+	answers, silent, err := tasks.AskNodes(ctx, nodeapi.Of(o.node), string(node), req)
 	switch {
 	case err != nil:
 		return err
@@ -240,7 +241,7 @@ type Named struct {
 // goes to the ledger even if the executor does not exist yet. Submit returns [ErrNoExecutor] and
 // the errors of the function [Submit].
 func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool) (*Future[json.RawMessage], error) {
-	if err := o.node.Room().CheckPlain(tasks.MemberKind(executor)); err != nil {
+	if err := nodeapi.Of(o.node).CheckPlain(tasks.MemberKind(executor)); err != nil {
 		return nil, err
 	}
 
@@ -271,7 +272,7 @@ func (o Ops) Submit(ctx context.Context, executor string, t Named, durably bool)
 
 // openExecutor returns an Executor for Ops.Submit, which does not know the executor's Config.
 func (o Ops) openExecutor(ctx context.Context, executor string, durably bool) (*Executor, error) {
-	api := o.node.Room()
+	api := nodeapi.Of(o.node)
 	alone := api.Ledger.Alone()
 	infos, err := o.queuesOf(ctx, executor)
 	durably = durably || slices.ContainsFunc(infos, func(in Info) bool { return in.Class == Durable })

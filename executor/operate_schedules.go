@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/seal"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -53,7 +54,7 @@ func (o Ops) Schedule(ctx context.Context, executor string, name ScheduleID) (Sc
 		return ScheduleInfo{}, err
 	}
 	in := scheduleInfo(executor, &st)
-	in.Input = valueToJSON(o.node.Room().Keys.Peek(s.Val, seal.Input(s.Spec.Kind)))
+	in.Input = valueToJSON(nodeapi.Of(o.node).Keys.Peek(s.Val, seal.Input(s.Spec.Kind)))
 	return in, nil
 }
 
@@ -146,7 +147,7 @@ func (o Ops) RunSchedule(ctx context.Context, executor string, name ScheduleID) 
 	}
 
 	type raw = json.RawMessage
-	e := &core{node: o.node, api: o.node.Room(), name: executor, cfg: Config{Durable: true}, queue: o.durableQueue(executor)}
+	e := &core{node: o.node, api: nodeapi.Of(o.node), name: executor, cfg: Config{Durable: true}, queue: o.durableQueue(executor)}
 	t := &task[raw, raw]{raw: s.Val, prepared: &preparedAction[raw, raw]{action: &distgear.Action[raw, raw]{Name: s.Spec.Kind}, spec: s.Spec, inCodec: codec.For[raw](), outCodec: codec.For[raw]()}}
 	t.core = e
 	id := taskqueue.RunNowID(s.Name, time.Now().UnixMilli())

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/repair"
 	"github.com/distgear/distgear/internal/node/tasks"
 	"github.com/distgear/distgear/record"
@@ -64,10 +65,10 @@ func (o Ops) Repair(ctx context.Context, executor string, r Repair, progress fun
 	}
 	sum, err = repair.Run(ctx, "tasks", len(job.ids), repair.Each(atOnce, job.repairTask, job.stages()...), progress)
 	if job.deleter != nil {
-		sum.Warning = repair.WarnOfRemains(ctx, o.node.Room())
+		sum.Warning = repair.WarnOfRemains(ctx, nodeapi.Of(o.node))
 	}
 	if !r.DryRun {
-		repair.Log(ctx, o.node.Room(), fmt.Sprintf("%s tasks of executor %q", r.Action, executor), r.Reason, sum)
+		repair.Log(ctx, nodeapi.Of(o.node), fmt.Sprintf("%s tasks of executor %q", r.Action, executor), r.Reason, sum)
 	}
 	return sum, err
 }
@@ -119,7 +120,7 @@ type matchedTask struct {
 
 // prepare finds all tasks. A repair that acted while it searched would meet its own tasks again.
 func (r *taskRepair) prepare(ctx context.Context) error {
-	api := r.node.Room()
+	api := nodeapi.Of(r.node)
 	sources, err := r.sourcesFrom(ctx, r.executor, "")
 	if err != nil {
 		return err

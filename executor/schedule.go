@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -196,7 +197,7 @@ func (e *Executor) Schedules(ctx context.Context) ([]ScheduleInfo, error) {
 // empty, it yields only that schedule, with its full definition.
 func querySchedules(ctx context.Context, n *distgear.Node, executor, name string) iter.Seq2[tasks.ScheduleState, error] {
 	return func(yield func(tasks.ScheduleState, error) bool) {
-		for p, err := range tasks.InspectLedger(ctx, n.Room(), tasks.Query{What: tasks.Schedules, Executor: executor, ID: name, Limit: 1000}) {
+		for p, err := range tasks.InspectLedger(ctx, nodeapi.Of(n), tasks.Query{What: tasks.Schedules, Executor: executor, ID: name, Limit: 1000}) {
 			if err != nil {
 				yield(tasks.ScheduleState{}, err)
 				return

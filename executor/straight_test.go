@@ -125,7 +125,7 @@ func TestStraight(t *testing.T) {
 			if runs.Add(1)%2 == 1 {
 				return "", distgear.RetryAfter(distgear.Clean(errTold), 1)
 			}
-			return distgear.KeyOf(ctx), nil
+			return distgear.IdempotencyKey(ctx), nil
 		}}
 		seen := map[executor.TaskID]bool{}
 		for range 3 {

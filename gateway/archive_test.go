@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
@@ -50,8 +51,8 @@ func getJSON[T any](t *testing.T, url string) (v T) {
 
 // editAnswers lets edit see and change the hub's answers to the queries of a node.
 func editAnswers(n *distgear.Node, edit func(q ledger.Query, in *ledger.Inspection)) {
-	askHub := n.Room().Ask
-	n.Room().Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
+	askHub := nodeapi.Of(n).Ask
+	nodeapi.Of(n).Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
 		answer, err := askHub(ctx, kind, question)
 		if err != nil || kind != ledger.KindInspect {
 			return answer, err
@@ -138,7 +139,7 @@ func TestListRuns_AmongMany(t *testing.T) {
 	inParallel(t, maxSearched, func(i int) error { return raise(bulk, fmt.Sprint("bulk-", i), 0, true) })
 	testkit.Elapse(time.Second) // more than the clocks of the ledger and the node differ
 	inParallel(t, 1000, func(i int) error { return raise(bulk, fmt.Sprint("later-", i), 0, false, distgear.Delay(time.Hour)) })
-	testkit.Eventually(t, "the stuck run has no owner", func() bool { return n.Room().RunStates()["stuck"] == 0 })
+	testkit.Eventually(t, "the stuck run has no owner", func() bool { return nodeapi.Of(n).RunStates()["stuck"] == 0 })
 
 	list := func(query string) (ids []string) {
 		for _, rec := range getJSON[runList](t, base+"/v1/runs?"+query).Runs {

@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
 
 // A signal that is too large gets the status of other bodies that are too large.
 func TestSignal_TooLarge(t *testing.T) {
 	waits := &distgear.Event[int, int]{Name: "waits", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
-		return 0, r.Signal(ctx, "go", nil)
+		return 0, testkit.ReceiveSignal(ctx, r, "go", nil)
 	}}
 	n := joined(t, waits)
 	f, err := waits.Raise(t.Context(), n, 0, distgear.ID("r"))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -89,7 +90,7 @@ func TestDurableRaise(t *testing.T) {
 			return "", err
 		}
 		var to string
-		if err := r.Signal(ctx, "address", &to); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "address", &to); err != nil {
 			return "", err
 		}
 		a, err := r.Approve(ctx, "ship")

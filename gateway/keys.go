@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
@@ -57,7 +58,7 @@ func (b nodeBackend) resealRuns(ctx context.Context) (record.Resealed, error) {
 // checkPlainSignal returns an error if the node has no key, and the run has one. The library asks the ledger for that
 // only while another node seals. A gateway can afford to ask always, and is used during outages too.
 func (b nodeBackend) checkPlainSignal(ctx context.Context, id record.RunID) error {
-	if err := durable.ClientOf(b.node.Room()).CheckPlainSignal(ctx, string(id)); errors.Is(err, distgear.ErrSealed) {
+	if err := durable.ClientOf(nodeapi.Of(b.node)).CheckPlainSignal(ctx, string(id)); errors.Is(err, distgear.ErrSealed) {
 		return err
 	}
 	return nil // the signal itself will have any other error

@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/record"
 )
 
@@ -58,7 +59,7 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 	if err != nil {
 		return nil, err // not f: a nil *Future is not a nil pendingRun
 	}
-	if b.node.Room().IsDurable(event) {
+	if nodeapi.Of(b.node).IsDurable(event) {
 		return durableRun{f}, nil
 	}
 	return f, nil
@@ -75,7 +76,7 @@ func (b nodeBackend) checkInput(ctx context.Context, event string, in json.RawMe
 	if o.inputMissing {
 		given = nil
 	}
-	fits, err := b.node.Room().CheckInput(ctx, event, given, o.strictness == refuseUnknown)
+	fits, err := nodeapi.Of(b.node).CheckInput(ctx, event, given, o.strictness == refuseUnknown)
 	if err != nil {
 		return nil, &inputError{err, b.node.Name()}
 	}
@@ -91,7 +92,7 @@ func (b nodeBackend) checkSignal(ctx context.Context, id record.RunID, name stri
 		return markUserInput(value), nil
 	}
 
-	fits, err := b.node.Room().CheckSignal(ctx, id, name, value, strict == refuseUnknown)
+	fits, err := nodeapi.Of(b.node).CheckSignal(ctx, id, name, value, strict == refuseUnknown)
 	if err != nil {
 		return nil, &inputError{err, b.node.Name()}
 	}
@@ -128,7 +129,7 @@ func markUserInput(in json.RawMessage) json.RawMessage {
 }
 
 func (b nodeBackend) runs(ctx context.Context, q record.Query, after string, visit func(record.Run, func() string) bool) error {
-	return b.node.Room().ListRuns(ctx, q, after, visit)
+	return nodeapi.Of(b.node).ListRuns(ctx, q, after, visit)
 }
 
 func (b nodeBackend) find(ctx context.Context, id record.RunID) (record.Run, error) {
@@ -156,7 +157,7 @@ func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, v
 		}
 		v = checked
 	}
-	return b.node.SignalRun(ctx, id, name, v) //nolint:staticcheck // TellRun refuses long names, for which Run.Signal can wait
+	return b.node.TellRun(ctx, id, distgear.Signal{Name: name, Value: v}) //nolint:staticcheck // TellRun refuses long names, for which Run.Signal can wait
 }
 
 func (b nodeBackend) approve(ctx context.Context, id record.RunID, name string, a record.Approval) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 const (
@@ -136,7 +137,7 @@ func problemOfProgram(err error) *problem {
 
 // listPrograms asks the hub for program runs. A node that is alone has none.
 func (b nodeBackend) listPrograms(ctx context.Context, q ledger.Query) (*status.List, error) {
-	node := b.node.Room()
+	node := nodeapi.Of(b.node)
 	if node.Ledger.Alone() {
 		return &status.List{Programs: []status.Run{}, Workers: []status.Worker{}}, nil
 	}
@@ -161,6 +162,6 @@ func (b nodeBackend) findProgram(ctx context.Context, name string) (status.Run, 
 }
 
 func (b nodeBackend) stopProgram(ctx context.Context, q status.StopRequest) (ordered bool, err error) {
-	err = b.node.Room().AskHub(ctx, ledger.KindStopProgram, q, &ordered)
+	err = nodeapi.Of(b.node).AskHub(ctx, ledger.KindStopProgram, q, &ordered)
 	return ordered, err
 }

@@ -23,5 +23,5 @@ func (h *handler) countRuns(w http.ResponseWriter, r *http.Request) {
 }
 
 func (b nodeBackend) countRuns(ctx context.Context) (nodeapi.RunCounts, error) {
-	return b.node.Room().CountRuns(ctx)
+	return nodeapi.Of(b.node).CountRuns(ctx)
 }

@@ -68,7 +68,7 @@ func TestCountRuns_AgreesWithTheList(t *testing.T) {
 		case record.Parked:
 			panic("no")
 		case record.Waiting, record.Cancelled:
-			return "", r.Signal(ctx, "never", new(int))
+			return "", testkit.ReceiveSignal(ctx, r, "never", new(int))
 		default:
 			p := distgear.Plan{Rollback: true}
 			step.Step(&p, distgear.Any(), "fail", step.Step(&p, distgear.Any(), string(state))).Named("last")
@@ -114,13 +114,13 @@ func TestCountRuns_AgreesWithTheList(t *testing.T) {
 	}
 	agree := func() bool {
 		listed := map[record.RunState]int{}
-		for rec, err := range asker.Runs(ctx) {
+		for rec, err := range asker.SearchRuns(ctx, record.Query{}) {
 			if err != nil {
 				t.Fatal(err)
 			}
 			listed[rec.State]++
 		}
-		counts, err := asker.Room().CountRuns(ctx)
+		counts, err := nodeapi.Of(asker).CountRuns(ctx)
 		return err == nil && maps.Equal(listed, want) && maps.Equal(withoutZeros(counts.States), want) && counts.Uncounted == 0 && counts.Missing == nil
 	}
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
@@ -32,5 +33,5 @@ func (h *handler) getRecording(w http.ResponseWriter, r *http.Request) {
 }
 
 func (b nodeBackend) recordJournal(ctx context.Context, id record.RunID) (*durable.Recording, error) {
-	return durable.ClientOf(b.node.Room()).Record(ctx, id)
+	return durable.ClientOf(nodeapi.Of(b.node)).Record(ctx, id)
 }

@@ -27,7 +27,7 @@ func TestSchedules(t *testing.T) {
 			t.Error(a)
 		}
 		for name, missed := range map[string]schedule.Missed{"nightly": schedule.CatchUpAll, "weekly": schedule.CatchUp, "night/ly?": ""} {
-			err := schedule.Every(t.Context(), n, name, "TZ=Europe/Vienna 0 3 * * *", event, "all", missed)
+			err := schedule.EveryWith(t.Context(), n, name, "TZ=Europe/Vienna 0 3 * * *", event, "all", schedule.Config{Missed: missed})
 			if (err == nil) != (name != "night/ly?") {
 				t.Fatal(err)
 			}

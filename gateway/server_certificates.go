@@ -7,12 +7,13 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/net/certs"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // watchCertificates makes n report the gateway's certificates to the hub when they are due for renewal,
 // until the server is closed.
 func (s *Server) watchCertificates(n *distgear.Node) {
-	watch := n.Room().WatchCertificates
+	watch := nodeapi.Of(n).WatchCertificates
 	if s.cfg.TLS == "" || watch == nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // stateBackend is the part of a backend for the states of copies.
@@ -123,7 +124,7 @@ func problemOfState(err error, verb string) *problem {
 }
 
 func (b nodeBackend) askAboutState(ctx context.Context, q status.StateRequest) (answer status.StateAnswer, err error) {
-	node := b.node.Room()
+	node := nodeapi.Of(b.node)
 	if node.Ledger.Alone() {
 		return answerWithoutStates(q, "the gateway's node has no hub, and so no states")
 	}

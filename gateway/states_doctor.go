@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -33,7 +34,7 @@ func (b nodeBackend) checkStates(ctx context.Context, h *shared.Health) {
 		return
 	}
 
-	answer, err := b.node.Room().Inspect(ctx, ledger.Query{What: ledger.StateHealth})
+	answer, err := nodeapi.Of(b.node).Inspect(ctx, ledger.Query{What: ledger.StateHealth})
 	if err != nil && !strings.Contains(err.Error(), "there are no "+ledger.StateHealth) { // which an older hub answers
 		h.Notes = append(h.Notes, shared.Finding{Code: "suspect", What: "the states of copies were not checked: " + err.Error(), Do: "ask again"})
 	}

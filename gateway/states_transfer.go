@@ -18,6 +18,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 const (
@@ -233,7 +234,7 @@ func problemOfTransfer(err error, mayBeComplete bool) *problem {
 }
 
 func (b nodeBackend) takeTransferStep(ctx context.Context, step status.TransferStep, data []byte) (answer status.TransferAnswer, _ []byte, err error) {
-	node := b.node.Room()
+	node := nodeapi.Of(b.node)
 	if node.Ledger.Alone() {
 		return answer, nil, status.StateErrorf(status.NotFound, "the gateway's node has no hub, and so no states")
 	}

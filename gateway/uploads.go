@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/hub/pool"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // auditUploads adds to the audit the programs that the hub in this process passes to workers. They do
 // not come through a gateway, but are what an operator most wants to find there.
 func (b nodeBackend) auditUploads(cfg Config) {
-	api, logger := b.node.Room(), cfg.withDefaults().Logger
+	api, logger := nodeapi.Of(b.node), cfg.withDefaults().Logger
 	if api.AuditUploads == nil {
 		return
 	}

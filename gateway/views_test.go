@@ -98,7 +98,7 @@ func markedCluster(t *testing.T) *handler {
 
 	_, err := shared.NewCounter(n, "counter").Add(ctx, 736563726574)
 	must(err, shared.NewMap[string, string](n, "map").Store(ctx, marker, marker), shared.NewQueue[string](n, "queue", 0).Put(ctx, marker),
-		schedule.Every(ctx, n, "x", "0 3 29 2 *", order, marker), executor.Every(ctx, ex, "x", "0 3 29 2 *", step, marker),
+		schedule.EveryWith(ctx, n, "x", "0 3 29 2 *", order, marker, schedule.Config{}), executor.Every(ctx, ex, "x", "0 3 29 2 *", step, marker),
 		blackboard.New(n, "x").Update(ctx, func(tx *blackboard.Tx) error {
 			blackboard.Level[string]("in").Post(tx, blackboard.Hypothesis[string]{Value: marker, Key: marker})
 			return nil

@@ -40,7 +40,7 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 	}}
 	event := &distgear.Event[string, string]{Name: "event", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 		var word string
-		if err := r.Signal(ctx, "go", &word); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", &word); err != nil {
 			return "", err
 		}
 		p := distgear.Plan{Name: "p"}
@@ -103,7 +103,7 @@ func TestDiskFull_DurableEvents(t *testing.T) {
 	hubs.Kill(0)
 	hubs.Start(0)
 	for _, f := range runs {
-		if err := n.SignalRun(t.Context(), f.ID(), "go", "now"); err != nil {
+		if err := n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go", Value: "now"}); err != nil {
 			t.Fatal(err)
 		}
 	}

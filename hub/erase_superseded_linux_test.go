@@ -8,6 +8,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/test/testkit"
 	expect "github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -18,7 +19,7 @@ func TestErase_TheLargeValuesOfASupersededRun(t *testing.T) {
 	h, dirs, ctx := startHub(t, cfg), []string{cfg.Dir}, t.Context()
 	c := joinCustomers(t, h.URL())
 	cart := &distgear.Event[string, int]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (int, error) {
-		return 0, errors.Join(r.Signal(ctx, "go", nil), errors.New("it fails"))
+		return 0, errors.Join(testkit.ReceiveSignal(ctx, r, "go", nil), errors.New("it fails"))
 	}}
 	expect.OK(t, c.node.Handle(cart))
 	for _, who := range []string{"ann", "bob"} {

@@ -3,26 +3,28 @@ package hub
 import (
 	"context"
 
-	"github.com/distgear/distgear/internal/hub/pool"
-	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/hub/hubapi"
 )
 
 // Hub is a running hub. It is safe for concurrent use.
 type Hub struct {
+	hubHandle // for hubapi.Of
+
 	// This is an *instance. With that type here, the compiler would build the ledger's generic state machines
 	// again in each package that uses a Hub, which takes seconds: see TestPublicTypes_HideGenericTypes.
 	running interface {
 		URL() string
-		Server() *broker.Server
 		Prefix() string
 		Done() <-chan struct{}
 		Err() error
 		Close()
 		Writer() bool
 		Ready(ctx context.Context) error
-		AuditUploads(record func(pool.Upload))
 	}
 }
+
+// hubHandle lets Hub embed a hubapi.Handle in an unexported field.
+type hubHandle = hubapi.Handle
 
 // Start starts a hub and returns when nodes can connect to it.
 //
@@ -35,18 +37,11 @@ func Start(ctx context.Context, cfg Config) (*Hub, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Hub{running}, nil
+	return &Hub{hubapi.NewHandle(running), running}, nil
 }
 
 // URL returns the address at which nodes connect, or "" if the hub serves this process only.
 func (h *Hub) URL() string { return h.running.URL() }
-
-// Server returns the embedded NATS server, for nodes in this process. It returns nil if
-// [Config.URLs] was set.
-//
-// Deprecated: Server is for DistGear's own packages. Its result has an internal type, which may change
-// in any release. Connect nodes to [Hub.URL], or let a node host the hub with distgear.Config.Serve.
-func (h *Hub) Server() *broker.Server { return h.running.Server() }
 
 // Prefix returns the prefix of the NATS subjects of the hub's cluster.
 func (h *Hub) Prefix() string { return h.running.Prefix() }
@@ -72,10 +67,3 @@ func (h *Hub) Writer() bool { return h.running.Writer() }
 //
 // Two hubs stay ready while the third is away. A hub may be stopped when both others are ready.
 func (h *Hub) Ready(ctx context.Context) error { return h.running.Ready(ctx) }
-
-// AuditUploads makes the hub call record before it passes a program to workers. It is for the gateway
-// in the hub's process, and replaces an earlier function.
-//
-// Deprecated: AuditUploads is for DistGear's own packages. Its parameter has an internal type, which may
-// change in any release.
-func (h *Hub) AuditUploads(record func(pool.Upload)) { h.running.AuditUploads(record) }

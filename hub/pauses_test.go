@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	expect "github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -87,7 +88,7 @@ func TestPauses_NeedTheirLevelAsDeletionsDo(t *testing.T) {
 	expect.Fail(t, err, distgear.ErrInvalid, "needs feature level 11")
 
 	// The ledger does not rely on the node's check.
-	runs := n.Room().Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil)
+	runs := nodeapi.Of(n).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil)
 	_, err = runs.Do(ctx, proto.Op{Verb: proto.VerbTaskOperate, A: proto.OperatorDelete, Key: []byte("t")}, false)
 	expect.OK(t, err)
 	expect.FindRun(t, n, "t")
@@ -98,7 +99,7 @@ func TestPauses_NameOwnersThatWouldIgnoreThem(t *testing.T) {
 	ctx, h := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"})
 	n, older := joinTrips(t, h), testcluster.Join(t, distgear.Config{Name: "older", Hub: h.URL(), Logger: quiet()})
 	offer := taskqueue.AppendOffer(nil, &taskqueue.Offer{Kinds: []string{"trip"}, Slots: 1})
-	_, err := older.Room().Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil).Do(ctx, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer}, false)
+	_, err := nodeapi.Of(older).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil).Do(ctx, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer}, false)
 	expect.OK(t, err)
 
 	_, err = n.Pause(ctx, pauseOfToll)

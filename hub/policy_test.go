@@ -26,6 +26,7 @@ import (
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/schedule"
@@ -212,7 +213,7 @@ func TestRights_OnlyTheHubReportsLossesDurably(t *testing.T) {
 	_, step := parent.Wait(ctx)
 	_, raise := lost.Raise(ctx, worker, ann)
 	_, fork := worker.ForkRun(ctx, allowed.ID(), "any", ann)
-	for way, err := range map[string]error{"a step": step, "Raise": raise, "ForkRun": fork, "Every": schedule.Every(ctx, worker, "s", "@daily", lost, ann)} {
+	for way, err := range map[string]error{"a step": step, "Raise": raise, "ForkRun": fork, "Every": schedule.EveryWith(ctx, worker, "s", "@daily", lost, ann, schedule.Config{})} {
 		if !strings.Contains(fmt.Sprint(err), "raised only by the hub") {
 			t.Errorf("%s: %v", way, err)
 		}
@@ -311,7 +312,7 @@ func TestRights_ChangesApplyToDirectConnections(t *testing.T) {
 	worker, err := h.join("w-1", workersToken, "")
 	succeed(t, err)
 
-	connections := &ann.Room().Links.Counters.Direct
+	connections := &nodeapi.Of(ann).Links.Counters.Direct
 	testkit.Eventually(t, "a direct connection", func() bool {
 		for range 50 {
 			_, _ = echo.Call(within(t), worker, distgear.On("ann"), "x")

@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testnats"
@@ -28,7 +29,7 @@ func joinAsOperator(t *testing.T, run relay.Config) *distgear.Node {
 func awaitRun(t *testing.T, n *distgear.Node, name, what string, met func(*status.Run) bool) (run status.Run) {
 	t.Helper()
 	testkit.Eventually(t, what, func() bool {
-		answer, err := n.Room().Inspect(t.Context(), ledger.Query{What: ledger.Programs, ID: name})
+		answer, err := nodeapi.Of(n).Inspect(t.Context(), ledger.Query{What: ledger.Programs, ID: name})
 		if err != nil || len(answer.Programs.Programs) == 0 {
 			return false
 		}
@@ -51,7 +52,7 @@ func expectStop(t *testing.T, n *distgear.Node, name string, processes ...relaye
 	run := awaitRun(t, n, name, "the reports of all processes", hasNamed(len(processes)))
 	testkit.Eventually(t, "a hub takes the order", func() (ordered bool) {
 		request := status.StopRequest{Name: name, ID: run.ID, By: "anna", Reason: "wrong\ninput"}
-		err := n.Room().AskHub(t.Context(), ledger.KindStopProgram, request, &ordered)
+		err := nodeapi.Of(n).AskHub(t.Context(), ledger.KindStopProgram, request, &ordered)
 		return err == nil && ordered || isDone(processes[0]) // the answer may have been lost
 	})
 

@@ -9,12 +9,13 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func askAboutState(t *testing.T, n *distgear.Node, verb, name string) (answer status.StateAnswer) {
 	t.Helper()
-	succeed(t, n.Room().AskHub(within(t), ledger.KindState, status.StateRequest{Verb: verb, Name: name}, &answer))
+	succeed(t, nodeapi.Of(n).AskHub(within(t), ledger.KindState, status.StateRequest{Verb: verb, Name: name}, &answer))
 	return answer
 }
 
@@ -35,7 +36,7 @@ func TestStates_OnlyOneWithoutCopiesIsDropped(t *testing.T) {
 	if a := askAboutState(t, operator, status.DropState, name); a.Error == nil || a.Error.Cause != status.Conflict {
 		t.Fatalf("a drop while a copy runs: %+v", a)
 	}
-	object := operator.Room().Ledger.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil)
+	object := nodeapi.Of(operator).Ledger.Object(proto.KindProgram, proto.ProgramPrefix+name, 0, nil)
 	if a, err := object.Do(within(t), proto.Op{Verb: proto.VerbDestroy}, false); err != nil || a.Code != machine.Invalid {
 		t.Fatalf("destroying its object: %+v, %v", a, err)
 	}
@@ -46,7 +47,7 @@ func TestStates_OnlyOneWithoutCopiesIsDropped(t *testing.T) {
 	if a := askAboutState(t, operator, status.DropState, name); a.Error != nil {
 		t.Fatal(a.Error)
 	}
-	left, err := operator.Room().Inspect(within(t), ledger.Query{What: proto.QueryObjects, Prefix: proto.ProgramPrefix})
+	left, err := nodeapi.Of(operator).Inspect(within(t), ledger.Query{What: proto.QueryObjects, Prefix: proto.ProgramPrefix})
 	if succeed(t, err); left.Page.Objects[0].OnDisk+left.Page.Objects[0].InMemory != 0 {
 		t.Errorf("the drop has left %+v", left.Page.Objects)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
@@ -48,7 +49,7 @@ func (x *transfer) take(verb, data string) (answer status.TransferAnswer, taken 
 	x.t.Helper()
 	x.Verb = verb
 	testkit.Eventually(x.t, "the hub's answer", func() bool {
-		reply, err := x.node.Room().Ask(x.t.Context(), ledger.KindTransfer, status.EncodeTransfer(x.TransferStep, []byte(data)))
+		reply, err := nodeapi.Of(x.node).Ask(x.t.Context(), ledger.KindTransfer, status.EncodeTransfer(x.TransferStep, []byte(data)))
 		if err == nil {
 			answer, taken, err = status.DecodeTransfer[status.TransferAnswer](reply)
 		}
@@ -116,7 +117,7 @@ func beginEndlessImport(t *testing.T, n *distgear.Node, name string) *transfer {
 func awaitNoState(t *testing.T, n *distgear.Node, name string) {
 	t.Helper()
 	testkit.Eventually(t, "the end of the state and of its object", func() bool {
-		left, err := n.Room().Inspect(t.Context(), ledger.Query{What: proto.QueryObjects, Prefix: proto.ProgramPrefix + name})
+		left, err := nodeapi.Of(n).Inspect(t.Context(), ledger.Query{What: proto.QueryObjects, Prefix: proto.ProgramPrefix + name})
 		return err == nil && len(left.Page.Objects) == 0
 	})
 }
@@ -229,7 +230,7 @@ func anImportIsAtAllThreeHubs(t *testing.T) {
 	})
 	importNotes(t, n, "notes", 1000)
 
-	answer, err := n.Room().Inspect(within(t), ledger.Query{What: ledger.Status})
+	answer, err := nodeapi.Of(n).Inspect(within(t), ledger.Query{What: ledger.Status})
 	succeed(t, err)
 	hubs[answer.Hub.Name[1]-'0'].Close()
 	testkit.Eventually(t, "the state at the next hub", func() bool {

@@ -36,6 +36,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/seal"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/shared"
@@ -84,8 +85,8 @@ func Subscribe(ctx context.Context, n *distgear.Node, buffer int) (*Subscription
 		return nil, err
 	}
 
-	sub := &Subscription{topic: s, keys: n.Room().Keys}
-	if n.Room().Ledger.Alone() {
+	sub := &Subscription{topic: s, keys: nodeapi.Of(n).Keys}
+	if nodeapi.Of(n).Ledger.Alone() {
 		sub.alone = n.Name()
 	}
 	return sub, nil

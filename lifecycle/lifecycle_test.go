@@ -65,7 +65,7 @@ func TestLifecycle(t *testing.T) {
 	event := &distgear.Event[string, int]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, how string) (int, error) {
 		switch how {
 		case "waits":
-			return 1, r.Signal(ctx, "go", nil)
+			return 1, testkit.ReceiveSignal(ctx, r, "go", nil)
 		case "panics":
 			if panics.Add(1) <= 3 {
 				panic("out of paper")
@@ -105,7 +105,7 @@ func TestLifecycle(t *testing.T) {
 		check(raise("ends"), lifecycle.Finished, "accepted", "owned NODE", "finished ok")
 		id := raise("waits")
 		check(id, lifecycle.Suspended, "accepted", "owned NODE", "suspended NODE")
-		if err := n.SignalRun(ctx, id, "go", nil); err != nil {
+		if err := n.TellRun(ctx, id, distgear.Signal{Name: "go"}); err != nil {
 			t.Fatal(err)
 		}
 		check(id, lifecycle.Finished, "owned NODE", "finished ok")

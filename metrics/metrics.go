@@ -22,6 +22,7 @@ import (
 	"net/http"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/ops/scrape"
 )
 
@@ -35,7 +36,7 @@ type Config struct {
 // Handler returns a handler that responds with the metrics of n and of the Go runtime. It does not
 // authorize requests. The node counts its work from the first call of Handler on.
 func Handler(n *distgear.Node, cfg Config) http.Handler {
-	node := n.Room()
+	node := nodeapi.Of(n)
 	node.Meters.Enable()
 
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

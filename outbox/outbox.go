@@ -130,7 +130,7 @@ func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox
 		return nil, fmt.Errorf("%w: outbox: %w", distgear.ErrInvalid, errors.Join(faults...))
 	}
 
-	node, name := n.Room(), cmp.Or(c.Table, defaultTable)
+	node, name := nodeapi.Of(n), cmp.Or(c.Table, defaultTable)
 	t, err := openTable(ctx, db, name, txwork.HostOf(node).Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("opening outbox %s: %w", name, err)

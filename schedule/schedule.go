@@ -47,6 +47,7 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/seal"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
@@ -104,38 +105,25 @@ func EveryWith[In, Out any](ctx context.Context, n *distgear.Node, name, when st
 
 	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: codec.MarkUntyped(b, in, distgear.MaxPayload), Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
 	s.Overlap, s.Faults = cfg.parse()
-	return durable.ClientOf(n.Room()).SetSchedule(ctx, s)
-}
-
-// Every is [EveryWith] with a Config that sets only Missed.
-//
-// Deprecated: Use [EveryWith].
-func Every[In, Out any](ctx context.Context, n *distgear.Node, name, when string, e *distgear.Event[In, Out], in In, missed ...Missed) error {
-	var cfg Config
-	for _, cfg.Missed = range missed {
-		if _, err := cfg.parse(); err != nil {
-			break // EveryWith reports it
-		}
-	}
-	return EveryWith(ctx, n, name, when, e, in, cfg)
+	return durable.ClientOf(nodeapi.Of(n)).SetSchedule(ctx, s)
 }
 
 // Remove deletes a schedule, but not its runs. It returns [ErrNoSchedule] if there is none of that
 // name.
 func Remove(ctx context.Context, n *distgear.Node, name string) error {
-	return durable.ClientOf(n.Room()).DeleteSchedule(ctx, name)
+	return durable.ClientOf(nodeapi.Of(n)).DeleteSchedule(ctx, name)
 }
 
 // Pause makes a schedule skip its due times until [Resume], also one that waits for an earlier run.
 // It returns [ErrNoSchedule] if there is none of that name.
 func Pause(ctx context.Context, n *distgear.Node, name string) error {
-	return durable.ClientOf(n.Room()).PauseSchedule(ctx, name, true)
+	return durable.ClientOf(nodeapi.Of(n)).PauseSchedule(ctx, name, true)
 }
 
 // Resume ends the pause of a schedule, without catching up on the skipped times. It returns
 // [ErrNoSchedule] if there is none of that name.
 func Resume(ctx context.Context, n *distgear.Node, name string) error {
-	return durable.ClientOf(n.Room()).PauseSchedule(ctx, name, false)
+	return durable.ClientOf(nodeapi.Of(n)).PauseSchedule(ctx, name, false)
 }
 
 // Run raises an extra run of a schedule now, even if the schedule is paused, and returns once the
@@ -143,7 +131,7 @@ func Resume(ctx context.Context, n *distgear.Node, name string) error {
 // Run returns [ErrNoSchedule] if there is no schedule of that name, and [distgear.ErrConflict] while
 // the schedule is blocked: see [Overlap].
 func Run(ctx context.Context, n *distgear.Node, name string) (record.RunID, error) {
-	id, err := durable.ClientOf(n.Room()).RunSchedule(ctx, name)
+	id, err := durable.ClientOf(nodeapi.Of(n)).RunSchedule(ctx, name)
 	return record.RunID(id), err
 }
 
@@ -169,7 +157,7 @@ type Info struct {
 
 // List asks the hub for all schedules, and returns them sorted by name.
 func List(ctx context.Context, n *distgear.Node) ([]Info, error) {
-	all, err := durable.ClientOf(n.Room()).Schedules(ctx, "")
+	all, err := durable.ClientOf(nodeapi.Of(n)).Schedules(ctx, "")
 	infos := make([]Info, len(all))
 	for i := range all {
 		infos[i] = newInfo(&all[i])
@@ -179,13 +167,13 @@ func List(ctx context.Context, n *distgear.Node) ([]Info, error) {
 
 // Find returns the schedule with the given name, or [ErrNoSchedule].
 func Find(ctx context.Context, n *distgear.Node, name string) (Info, error) {
-	st, s, err := durable.ClientOf(n.Room()).FindSchedule(ctx, name)
+	st, s, err := durable.ClientOf(nodeapi.Of(n)).FindSchedule(ctx, name)
 	if err != nil {
 		return Info{}, err
 	}
 
 	in := newInfo(&st)
-	in.Input = codec.Show(n.Room().Keys.Peek(s.Val, seal.Input(s.Spec.Kind)), maxInput)
+	in.Input = codec.Show(nodeapi.Of(n).Keys.Peek(s.Val, seal.Input(s.Spec.Kind)), maxInput)
 	return in, nil
 }
 

@@ -43,10 +43,10 @@ func TestSchedule(t *testing.T) {
 		mu.Unlock()
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
-		if err := schedule.Every(ctx, n, "tick", "@every 1s", event, "in", schedule.CatchUpAll); err != nil {
+		if err := schedule.EveryWith(ctx, n, "tick", "@every 1s", event, "in", schedule.Config{Missed: schedule.CatchUpAll}); err != nil {
 			t.Fatal(err)
 		}
-		if err := schedule.Every(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", event, "in", schedule.LeaveOut); err != nil {
+		if err := schedule.EveryWith(ctx, n, "nightly", "TZ=Europe/Vienna 0 3 * * *", event, "in", schedule.Config{Missed: schedule.LeaveOut}); err != nil {
 			t.Fatal(err)
 		}
 		testkit.Eventually(t, "it comes due twice", func() bool { return len(raised()) >= 2 })
@@ -108,12 +108,12 @@ func TestSchedule_Bad(t *testing.T) {
 	plain := &distgear.Event[string, string]{Name: "plain", On: e.On}
 	ctx := t.Context()
 	for want, err := range map[string]error{
-		"is not durable":           schedule.Every(ctx, n, "s", "@daily", plain, ""),
-		"cannot be read":           schedule.Every(ctx, n, "s", "whenever", e, ""),
-		"no / or blank":            schedule.Every(ctx, n, "a b", "@daily", e, ""),
-		"1 to 100 bytes":           schedule.Every(ctx, n, "", "@daily", e, ""),
-		"70001 bytes":              schedule.Every(ctx, n, "s", "@daily", e, strings.Repeat("x", 70_000)),
-		"want CatchUp, CatchUpAll": schedule.Every(ctx, n, "s", "@daily", e, "", "twice"),
+		"is not durable":           schedule.EveryWith(ctx, n, "s", "@daily", plain, "", schedule.Config{}),
+		"cannot be read":           schedule.EveryWith(ctx, n, "s", "whenever", e, "", schedule.Config{}),
+		"no / or blank":            schedule.EveryWith(ctx, n, "a b", "@daily", e, "", schedule.Config{}),
+		"1 to 100 bytes":           schedule.EveryWith(ctx, n, "", "@daily", e, "", schedule.Config{}),
+		"70001 bytes":              schedule.EveryWith(ctx, n, "s", "@daily", e, strings.Repeat("x", 70_000), schedule.Config{}),
+		"want CatchUp, CatchUpAll": schedule.EveryWith(ctx, n, "s", "@daily", e, "", schedule.Config{Missed: "twice"}),
 	} {
 		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

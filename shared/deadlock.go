@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -36,7 +37,7 @@ type CycleWait struct {
 // another context, semaphores, and readers that wait for other readers because a writer
 // waits between them.
 func Cycles(ctx context.Context, n *distgear.Node) ([]Cycle, error) {
-	if r := n.Room(); r.Ledger.Alone() {
+	if r := nodeapi.Of(n); r.Ledger.Alone() {
 		if r.HasLeft() {
 			return nil, distgear.ErrLeft
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -132,7 +133,7 @@ func awaitForgotten(t *testing.T, nodes []*distgear.Node) {
 	testkit.Eventually(t, "the nodes have forgotten the objects", func() bool {
 		runtime.GC()
 		const latest = 1024 + 256 // a Once keeps its lock
-		return len(nodes[1].Room().Values()) < latest && len(nodes[2].Room().Values()) < latest
+		return len(nodeapi.Of(nodes[1]).Values()) < latest && len(nodeapi.Of(nodes[2]).Values()) < latest
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -99,7 +100,7 @@ type NodeInfo struct {
 // responds, that is a finding. Doctor returns an error only if ctx has ended or n has left.
 func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 	h := Health{Node: n.Name(), Findings: []Finding{}, Nodes: []NodeInfo{}}
-	h.Alone = n.Room().Ledger.Alone()
+	h.Alone = nodeapi.Of(n).Ledger.Alone()
 
 	in, err := inspect(ctx, n, ledger.Query{What: ledger.Status})
 	if errors.Is(err, distgear.ErrNoNode) {
@@ -139,12 +140,12 @@ func (h *Health) checkWork(ctx context.Context, n *distgear.Node) error {
 	asking, cancel := context.WithTimeout(ctx, stuckPatience)
 	defer cancel()
 	onNodes := make(chan int, 1) // the sender never waits
-	go func() { onNodes <- n.Room().CountStuck(asking) }()
+	go func() { onNodes <- nodeapi.Of(n).CountStuck(asking) }()
 
-	executors, err := tasks.ListExecutors(ctx, n.Room(), "")
+	executors, err := tasks.ListExecutors(ctx, nodeapi.Of(n), "")
 	if err == nil && h.Alone { // ListExecutors leaves out the ledger of the process
 		var ofRuns []tasks.ExecutorInfo
-		ofRuns, err = tasks.LedgerExecutors(ctx, n.Room(), durableEvents)
+		ofRuns, err = tasks.LedgerExecutors(ctx, nodeapi.Of(n), durableEvents)
 		executors = append(executors, ofRuns...)
 	}
 	stuck := <-onNodes
@@ -158,7 +159,7 @@ func (h *Health) checkWork(ctx context.Context, n *distgear.Node) error {
 	withholdErrors(ctx, executors)
 	h.checkRoom(executors)
 	h.checkStuck(executors, stuck)
-	h.checkKeys(n.Room(), executors)
+	h.checkKeys(nodeapi.Of(n), executors)
 	h.checkExecutors(executors)
 	h.checkDurableInMemory(executors)
 	return nil

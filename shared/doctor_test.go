@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -218,7 +219,7 @@ func TestDoctor_StuckWithoutHandler(t *testing.T) {
 		n := network.Join(distgear.Config{Name: "worker", Hub: hub.HubURL(), Handlers: []distgear.Handler{book, order}})
 		valueOf(order.Raise(ctx, n, 0))
 		testkit.Eventually(t, "the run is suspended", func() bool {
-			executors := valueOf(hub.Room().Inspect(ctx, ledger.Query{What: proto.QueryExecutors})).Page.Executors
+			executors := valueOf(nodeapi.Of(hub).Inspect(ctx, ledger.Query{What: proto.QueryExecutors})).Page.Executors
 			return executors[0].Stuck == 1
 		})
 		must(t, n.Leave(ctx))
@@ -255,7 +256,7 @@ func TestDoctor_WithheldEventIsHandled(t *testing.T) {
 	wg.Wait()
 
 	testkit.Eventually(t, "the hub has no worker for the event", func() bool {
-		return slices.Contains(valueOf(n.Room().Inspect(ctx, ledger.Query{What: proto.QueryExecutors})).Page.Executors[0].Unserved, "busy")
+		return slices.Contains(valueOf(nodeapi.Of(n).Inspect(ctx, ledger.Query{What: proto.QueryExecutors})).Page.Executors[0].Unserved, "busy")
 	})
 	if h := doctor(t, n); strings.Contains(codes(h), "no-worker") {
 		t.Errorf("%+v", h.Findings)

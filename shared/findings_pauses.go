@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
@@ -22,7 +23,7 @@ func (h *Health) checkPauses(ctx context.Context, n *distgear.Node) {
 	if !h.Alone && h.Ledger.Level < int(proto.LevelChecks) {
 		return
 	}
-	page, err := durable.ClientOf(n.Room()).ReadPauses(ctx, nil)
+	page, err := durable.ClientOf(nodeapi.Of(n)).ReadPauses(ctx, nil)
 	if err != nil {
 		return
 	}

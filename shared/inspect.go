@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -115,7 +116,7 @@ const kindOnce = "once"
 // It asks the hub for one page after the other. Each page is consistent in itself, but the lock
 // may change between pages. The iterator ends after it has yielded an error.
 func Locks(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[LockInfo, error] {
-	if n.Room().Ledger.Alone() {
+	if nodeapi.Of(n).Ledger.Alone() {
 		return aloneLocks(n, prefix)
 	}
 
@@ -278,7 +279,7 @@ func inspect(ctx context.Context, n *distgear.Node, q proto.Query) (in ledger.In
 	if err := context.Cause(ctx); err != nil {
 		return in, err
 	}
-	return n.Room().Inspect(ctx, q)
+	return nodeapi.Of(n).Inspect(ctx, q)
 }
 
 func convert[A, B any](as []A, f func(*A) B) []B {

@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -19,13 +20,13 @@ import (
 // aloneLocks yields the locks of a process that is alone which are held or waited for.
 func aloneLocks(n *distgear.Node, prefix string) iter.Seq2[LockInfo, error] {
 	return func(yield func(LockInfo, error) bool) {
-		if n.Room().HasLeft() {
+		if nodeapi.Of(n).HasLeft() {
 			yield(LockInfo{}, distgear.ErrLeft)
 			return
 		}
 
 		var all []LockInfo
-		for _, v := range n.Room().Values() {
+		for _, v := range nodeapi.Of(n).Values() {
 			l, ok := v.(*objects.Lock)
 			if !ok {
 				continue
@@ -77,7 +78,7 @@ type sizeKey struct{ kind, name string }
 
 // aloneSizes returns the sizes of the objects of a process that is alone, and nil in a cluster.
 func aloneSizes(n *distgear.Node) map[sizeKey]QueueInfo {
-	r := n.Room()
+	r := nodeapi.Of(n)
 	if !r.Ledger.Alone() {
 		return nil
 	}

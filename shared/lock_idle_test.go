@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
@@ -17,7 +18,7 @@ import (
 
 // locksOf is how many locks a node keeps.
 func locksOf(n *distgear.Node) (all int) {
-	for _, v := range n.Room().Values() {
+	for _, v := range nodeapi.Of(n).Values() {
 		if _, ok := v.(*objects.Lock); ok {
 			all++
 		}
@@ -54,16 +55,16 @@ func TestMutex_IdleIsForgotten(t *testing.T) {
 		for i := range 100 {
 			must(t, byKey.Key(i).Do(ctx, nothing))
 		}
-		objects.CloseIdleLocks(n.Room())
+		objects.CloseIdleLocks(nodeapi.Of(n))
 		if all := open(); all != 102 {
 			t.Fatalf("%d are open", all)
 		}
 		use()
-		objects.CloseIdleLocks(n.Room())
+		objects.CloseIdleLocks(nodeapi.Of(n))
 		testkit.Eventually(t, "what was used since, or is held, is open", func() bool { return open() == 2 })
 		testkit.Eventually(t, "the others are forgotten", func() bool { runtime.GC(); return locksOf(n) == 2 })
-		objects.CloseIdleLocks(n.Room())
-		objects.CloseIdleLocks(n.Room())
+		objects.CloseIdleLocks(nodeapi.Of(n))
+		objects.CloseIdleLocks(nodeapi.Of(n))
 		testkit.Eventually(t, "what is held is open", func() bool { return open() == 1 })
 		use()
 		must(t, held.Unlock())
@@ -83,7 +84,7 @@ func TestMutex_TidyWhileInUse(t *testing.T) {
 					case <-stop:
 						return
 					default:
-						objects.CloseIdleLocks(n.Room())
+						objects.CloseIdleLocks(nodeapi.Of(n))
 						runtime.Gosched() // or the three would starve the package's other tests
 					}
 				}

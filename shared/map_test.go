@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -29,16 +30,16 @@ func loseSession(t *testing.T, n *distgear.Node, hub string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := n.Room().Ledger.Ready(t.Context()); err != nil {
+	if err := nodeapi.Of(n).Ledger.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	was, _ := n.Room().Ledger.Session()
+	was, _ := nodeapi.Of(n).Ledger.Session()
 	if err := c.Publish(ledger.EntrySubject("dg.default"), proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: was})); err != nil {
 		t.Fatal(err)
 	}
 	c.Settle()
 	testkit.Eventually(t, "another session", func() bool {
-		now, ok := n.Room().Ledger.Session()
+		now, ok := nodeapi.Of(n).Ledger.Session()
 		return ok && now != was
 	})
 }
@@ -502,7 +503,7 @@ func TestMap_BadInput(t *testing.T) {
 		}
 		m := shared.NewMap[string, string](n, "m")
 		invalid(m.Store(ctx, strings.Repeat("k", 800<<10), "v"))
-		if !n.Room().Ledger.Alone() {
+		if !nodeapi.Of(n).Ledger.Alone() {
 			invalid(m.Store(ctx, "k", strings.Repeat("v", 800<<10)))
 			invalid(shared.NewMap[string, chan int](n, "channels").Store(ctx, "k", make(chan int)))
 		}
@@ -517,7 +518,7 @@ func TestMap_BadInput(t *testing.T) {
 		if err := shared.NewQueue[int](n, "m", 0).Put(ctx, 1); !errors.Is(err, shared.ErrMismatch) {
 			t.Fatal(err)
 		}
-		if _, err := shared.NewMutex(n, "m").Lock(ctx); !errors.Is(err, shared.ErrMismatch) && !n.Room().Ledger.Alone() {
+		if _, err := shared.NewMutex(n, "m").Lock(ctx); !errors.Is(err, shared.ErrMismatch) && !nodeapi.Of(n).Ledger.Alone() {
 			t.Fatal(err)
 		}
 		watch := m.WatchAll(ctx)

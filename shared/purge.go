@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/spelling"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/internal/node/repair"
 	"github.com/distgear/distgear/internal/node/runs/durable"
@@ -36,7 +37,7 @@ func PurgeQueue(ctx context.Context, n *distgear.Node, name string, p Purge, pro
 
 	// The purge may be interrupted, and its repetition find that the empty queue is gone. So the erasure is also requested
 	// first. A full disk refuses that, but must not prevent the purge, and the second request reports it.
-	api := n.Room()
+	api := nodeapi.Of(n)
 	erase := func() error {
 		if p.DryRun || !api.HasLevel(proto.LevelChecks) {
 			return nil

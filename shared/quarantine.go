@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // ErrNoQuarantine means that the hub has no quarantine with an ID. It may have been lifted already.
@@ -57,7 +58,7 @@ func Quarantines(ctx context.Context, n *distgear.Node) iter.Seq2[QuarantineInfo
 // outcome is unknown, and the caller may repeat the call.
 func LiftQuarantine(ctx context.Context, n *distgear.Node, id uint64) error {
 	var answer ledger.LiftAnswer
-	if node := n.Room(); !node.Ledger.Alone() {
+	if node := nodeapi.Of(n); !node.Ledger.Alone() {
 		if err := node.AskHub(ctx, ledger.KindLift, id, &answer); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -432,7 +433,7 @@ func TestQueue_BadInput(t *testing.T) {
 		if err := shared.NewMap[string, int](n, "q").Store(ctx, "x", 1); !errors.Is(err, shared.ErrMismatch) {
 			t.Fatal(err)
 		}
-		if !n.Room().Ledger.Alone() {
+		if !nodeapi.Of(n).Ledger.Alone() {
 			s := shared.NewQueue[string](n, "strings", 0)
 			if err := s.Put(ctx, strings.Repeat("x", 800<<10)); !errors.Is(err, shared.ErrInvalid) {
 				t.Fatal(err)

@@ -91,6 +91,7 @@ package shared
 
 import (
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -105,7 +106,7 @@ type Token uint64
 
 // host returns what the objects of a node need of it.
 func host(n *distgear.Node) objects.Host {
-	api := n.Room()
+	api := nodeapi.Of(n)
 
 	return objects.Host{Node: api, LostError: func(op, name string) error {
 		return &LostError{Op: op, Object: name, Unconfirmed: objects.Unconfirmed(api)}

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
 )
@@ -320,7 +321,7 @@ func TestTopic_L12_ANodeIsFlooded(t *testing.T) {
 	for _, n := range []*distgear.Node{from, to} {
 		_, err := shared.NewTopic[[]byte](n, "other").Publish(t.Context(), nil)
 		must(t, err)
-		was[n], _ = n.Room().Ledger.Session()
+		was[n], _ = nodeapi.Of(n).Ledger.Session()
 	}
 	for range publishers {
 		wg.Go(func() {
@@ -334,7 +335,7 @@ func TestTopic_L12_ANodeIsFlooded(t *testing.T) {
 	wg.Wait()
 	for n, id := range was {
 		roundTrips(t, n)
-		if now, ok := n.Room().Ledger.Session(); !ok || now != id {
+		if now, ok := nodeapi.Of(n).Ledger.Session(); !ok || now != id {
 			t.Errorf("the session of %s is lost", n.Name())
 		}
 	}

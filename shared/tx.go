@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -77,7 +78,7 @@ func Atomically(ctx context.Context, n *distgear.Node, f func(tx *Tx) error, opt
 }
 
 func transactions(n *distgear.Node) *objects.Transactions {
-	return objects.GetTransactions(n.Room(), func() objects.Host { return host(n) })
+	return objects.GetTransactions(nodeapi.Of(n), func() objects.Host { return host(n) })
 }
 
 // Wait returns an error for the function to return. The transaction then changes nothing, waits

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -400,7 +401,7 @@ func TestAtomically_BadInput(t *testing.T) {
 			conditions = append(conditions, o.a.IfRevision(fmt.Sprint(i), 0))
 		}
 		is(t, "too many reads", commit(conditions...), shared.ErrInvalid)
-		if !o.n.Room().Ledger.Alone() { // which does not measure values
+		if !nodeapi.Of(o.n).Ledger.Alone() { // which does not measure values
 			texts, half := shared.NewMap[int, string](o.n, "texts"), strings.Repeat("x", 400<<10)
 			is(t, "too large", commit(texts.ThenStore(1, half), texts.ThenStore(2, half)), shared.ErrInvalid)
 		}

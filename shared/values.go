@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -68,8 +69,8 @@ func SearchKeys(ctx context.Context, n *distgear.Node, name, text, after string,
 		return ValuePage{}, fmt.Errorf("%w: %q", ErrNoObject, name)
 	}
 
-	if n.Room().Ledger.Alone() { // its ledger knows only the name
-		for _, v := range n.Room().Values() {
+	if nodeapi.Of(n).Ledger.Alone() { // its ledger knows only the name
+		for _, v := range nodeapi.Of(n).Values() {
 			if object, ok := v.(valuePager); ok {
 				object.PageValues(&in.Page, q)
 			}

@@ -33,7 +33,7 @@ const evalMemory = time.Hour
 func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption) *distgear.Action[In, struct{}] {
 	live := &distgear.Action[In, struct{}]{
 		Name: a.Name, Idempotent: a.Idempotent, Timeout: a.Timeout, Heartbeat: a.Heartbeat, Retries: a.Retries, Backoff: a.Backoff,
-		QueueTimeout: a.QueueTimeout, Queue: a.Queue, //nolint:staticcheck // a may have set the deprecated field
+		QueueTimeout: a.QueueTimeout,
 	}
 	if a.Do == nil {
 		return live // which is refused as a is

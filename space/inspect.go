@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // An Info describes a space as the hub knows it.
@@ -27,7 +28,7 @@ type Info struct {
 func Spaces(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		for q := (proto.Query{What: proto.QuerySpaces, Prefix: prefix}); ctx.Err() == nil; {
-			in, err := n.Room().Inspect(ctx, q)
+			in, err := nodeapi.Of(n).Inspect(ctx, q)
 			if err != nil {
 				yield(Info{}, err)
 				return

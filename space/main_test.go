@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/space"
@@ -94,7 +95,7 @@ func later[T any](f func() (T, error)) func() (T, error) {
 func awaitState(t testing.TB, n *distgear.Node, name, what string, wanted func(proto.SpaceState) bool) {
 	t.Helper()
 	testkit.Eventually(t, what, func() bool {
-		in, err := n.Room().Inspect(t.Context(), proto.Query{What: proto.QuerySpaces, Prefix: name, Limit: 1})
+		in, err := nodeapi.Of(n).Inspect(t.Context(), proto.Query{What: proto.QuerySpaces, Prefix: name, Limit: 1})
 		return err == nil && len(in.Page.Spaces) == 1 && wanted(in.Page.Spaces[0])
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/shared"
 )
@@ -140,7 +141,7 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 		return sel, s.entries.err
 	}
 
-	b := termBuilder{fields: s.fields, rounds: objects.RoundsNumbers(s.node.Room())}
+	b := termBuilder{fields: s.fields, rounds: objects.RoundsNumbers(nodeapi.Of(s.node))}
 	for i := range patterns {
 		switch p := &patterns[i]; p.kind {
 		case idPattern:

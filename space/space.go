@@ -60,6 +60,7 @@ import (
 	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/shared"
 )
@@ -80,7 +81,7 @@ type Space[T any] struct {
 // New returns the space with the given name. It does no I/O. T is usually a struct or Tuple; with
 // json.RawMessage it can be any space.
 func New[T any](n *distgear.Node, name string) *Space[T] {
-	api := n.Room()
+	api := nodeapi.Of(n)
 	host := objects.Host{Node: api, LostError: func(op, name string) error {
 		return &shared.LostError{Op: op, Object: name, Unconfirmed: objects.Unconfirmed(api)}
 	}}

@@ -22,6 +22,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/gateway"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/tracing"
 )
@@ -238,7 +239,7 @@ event order b ok
 					return 0, err
 				}
 				booked.Store(true)
-				if err := r.Signal(ctx, "go", nil); err != nil {
+				if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 					return 0, err
 				}
 				return 0, r.Do(ctx, &second)
@@ -250,7 +251,7 @@ event order b ok
 			testkit.Eventually(t, "the first plan ends", booked.Load)
 			must(0, a.Leave(t.Context()))
 
-			must(0, hub.SignalRun(t.Context(), id, "go", nil))
+			must(0, hub.TellRun(t.Context(), id, distgear.Signal{Name: "go"}))
 			w.join(distgear.Config{Name: "b", Hub: hub.HubURL()}, order, book, pay)
 			must(must(order.Find(t.Context(), hub, id)).Wait(t.Context()))
 			w.expect(want)
@@ -273,7 +274,7 @@ func TestTrace_ThroughAGatewayThatDoesNotTrace(t *testing.T) {
 	ex, task := executor.Config{Durable: true}.New(a, "x"), &distgear.Action[int, string]{Name: "task", Do: describe}
 	w.work(ex, task)
 	must(must(executor.Submit(t.Context(), ex, task, 0)).Wait(t.Context()))
-	testkit.Eventually(t, "the hub sees the node", func() bool { return len(hub.Room().MembersHandling("plain")) > 0 })
+	testkit.Eventually(t, "the hub sees the node", func() bool { return len(nodeapi.Of(hub).MembersHandling("plain")) > 0 })
 
 	g := gateway.New(hub, gateway.Config{Token: "t"})
 	for path, input := range map[string]string{"/v1/events/plain": "1", "/v1/events/durable": "1", "/v1/executors/x/tasks": `{"action": "task", "input": 1}`} {

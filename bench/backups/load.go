@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -132,7 +133,7 @@ func readRestored(ctx context.Context, h *hub.Hub, n *distgear.Node) (keys []int
 	}
 	for q := (ledger.Query{What: "tasks", Executor: "tasks", Limit: 1000}); ; {
 		var answer ledger.Inspection
-		if err := n.Room().AskHub(ctx, ledger.KindInspect, q, &answer); err != nil || answer.Error != "" {
+		if err := nodeapi.Of(n).AskHub(ctx, ledger.KindInspect, q, &answer); err != nil || answer.Error != "" {
 			return nil, nil, fmt.Errorf("listing the tasks: %s%w", answer.Error, err)
 		}
 		for i := range answer.Page.Tasks {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -118,7 +119,7 @@ func expect(ctx context.Context, wait func(context.Context) (int, error), want i
 func openRuns(ctx context.Context, c *cluster) (subject, error) {
 	var suspended atomic.Int64
 	event := &distgear.Event[int, int]{Name: "waits", Durable: true, On: func(ctx context.Context, r *distgear.Run, i int) (int, error) {
-		err := r.Signal(ctx, "go", nil)
+		err := testkit.ReceiveSignal(ctx, r, "go", nil)
 		if err != nil && i < 0 {
 			suspended.Add(1)
 		}
@@ -141,7 +142,7 @@ func openRuns(ctx context.Context, c *cluster) (subject, error) {
 			return inParallel(0, count, func(i int) error {
 				f, err := event.Raise(ctx, n, i)
 				if err == nil {
-					err = n.SignalRun(ctx, f.ID(), "go", nil)
+					err = n.TellRun(ctx, f.ID(), distgear.Signal{Name: "go"})
 				}
 				if err != nil {
 					return err

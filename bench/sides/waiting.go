@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -39,7 +40,7 @@ type waitingSide struct {
 // handle waits for the signal and returns the sum of its value and the input.
 func (w *waitingSide) handle(ctx context.Context, r *distgear.Run, in int) (int, error) {
 	var add int
-	err := r.Signal(ctx, "go", &add)
+	err := testkit.ReceiveSignal(ctx, r, "go", &add)
 	if err != nil { // suspended; wake would expose any other error
 		w.suspended.Add(1)
 	}
@@ -87,7 +88,7 @@ func (w *waitingSide) wake() error {
 	defer cancel()
 
 	for i := 0; i < w.sp.Count; i += max(w.sp.Count/100, 1) {
-		if err := w.node.SignalRun(ctx, w.id(i), "go", 7); err != nil {
+		if err := w.node.TellRun(ctx, w.id(i), distgear.Signal{Name: "go", Value: 7}); err != nil {
 			return err
 		}
 		f, err := w.event.Find(ctx, w.node, w.id(i))

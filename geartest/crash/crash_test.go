@@ -211,7 +211,7 @@ func TestEverywhere_Waits(t *testing.T) {
 				return 0, err
 			}
 			var n int
-			if err := r.Signal(ctx, "more", &n); err != nil {
+			if err := testkit.ReceiveSignal(ctx, r, "more", &n); err != nil {
 				return 0, err
 			}
 			yes, err := r.Approve(ctx, "it")
@@ -305,7 +305,7 @@ var faulty = map[string]struct {
 	}, []string{"the run does not end: it is stuck; step order/a is stuck: ", "no such order"}},
 	"a signal that is never sent": {func(*testing.T) case1 {
 		return case1{Event: &event{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
-			return in, r.Signal(ctx, "go", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "go", nil)
 		}}, Check: func(ends) {}}
 	}, []string{"it waits for a signal that is never sent (Case.Signal): go"}},
 	"an event as a step": {func(*testing.T) case1 {

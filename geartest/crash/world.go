@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/journal"
@@ -221,7 +222,7 @@ func (w *world) grantLease() {
 	w.owners = append(w.owners, o)
 	go func() {
 		defer close(o.returned)
-		err := durable.ClientOf(o.process.node.Room()).Serve(o.ctx, lease, func() *runner.Context { return &runner.Context{CommandKey: runID} })
+		err := durable.ClientOf(nodeapi.Of(o.process.node)).Serve(o.ctx, lease, func() *runner.Context { return &runner.Context{CommandKey: runID} })
 		w.enqueue("", func() { w.handleReturn(o, err) })
 	}()
 }
@@ -412,7 +413,7 @@ func (w *world) describeStall() string {
 // runError returns the error of the ended run, or nil if it is OK.
 func (w *world) runError() error {
 	if r := w.lastRelease.Report; r.Outcome != wire.OK {
-		return w.process.node.Room().ReportError(r, string(w.process.node.Name()), w.spec.event.Kind())
+		return nodeapi.Of(w.process.node).ReportError(r, string(w.process.node.Name()), w.spec.event.Kind())
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (d *Difference) Error() string { return fmt.Sprintf("run %s cannot resume: 
 // the ledger does not know the run, and [distgear.ErrInvalid] if the run has ended and its journal
 // was not kept, or the node lacks the run's encryption key.
 func Record(ctx context.Context, n *distgear.Node, id record.RunID) (*Journal, error) {
-	recording, err := durable.ClientOf(n.Room()).Record(ctx, id)
+	recording, err := durable.ClientOf(nodeapi.Of(n)).Record(ctx, id)
 	return (*Journal)(recording), err
 }
 
@@ -143,7 +143,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 	var owner sync.WaitGroup
 	owner.Go(func() { f.answerAppends(ctx) })
 	owner.Go(func() {
-		err := durable.ClientOf(n.Room()).Serve(newContext(), f.lease, newContext)
+		err := durable.ClientOf(nodeapi.Of(n)).Serve(newContext(), f.lease, newContext)
 		f.enqueue(appendRequest{returned: &Difference{j.Run, fmt.Sprintf("its handler has returned and not ended the run: %v", err)}}) // the verdict if there was none
 	})
 	owner.Wait()

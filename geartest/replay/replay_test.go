@@ -53,7 +53,7 @@ func first(ctx context.Context, r *distgear.Run, in int) (int, error) {
 	if err := plan(ctx, r, "pack", in, pack, ship); err != nil {
 		return 0, err
 	}
-	if err := r.Signal(ctx, "sent", nil); err != nil {
+	if err := testkit.ReceiveSignal(ctx, r, "sent", nil); err != nil {
 		return 0, err
 	}
 	return in, nil
@@ -94,7 +94,7 @@ func recordBoth(t *testing.T) (waits, ended *replay.Journal) {
 	if waits, err = replay.Read(file); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.SignalRun(t.Context(), f.ID(), "sent", nil); err != nil {
+	if err := n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "sent"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := f.Wait(t.Context()); err != nil {
@@ -202,7 +202,7 @@ func TestCheck(t *testing.T) {
 			if _, err := first(ctx, r, in); err != nil {
 				return 0, err
 			}
-			return in, r.Signal(ctx, "paid", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 		}},
 		"another plan after": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 			if err := plan(ctx, r, "pay", in, pay); err != nil {
@@ -230,7 +230,7 @@ func TestCheck(t *testing.T) {
 			if err := plan(ctx, r, "pay", in, pay); err != nil {
 				return 0, err
 			}
-			return 0, r.Signal(ctx, "packed", nil)
+			return 0, testkit.ReceiveSignal(ctx, r, "packed", nil)
 		}, want: `it asks for the signal packed, and has not come to plan "pack"`},
 		"a plan is gone": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 			return 0, plan(ctx, r, "pay", in, pay)

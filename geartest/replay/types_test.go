@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/internal/node/runs/journal"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -20,7 +21,7 @@ func typedHandlers[In, Result, Signal any](result Result) (*distgear.Event[In, i
 		if _, err := quote.Run(ctx, r, distgear.Any(), 0); err != nil {
 			return 0, err
 		}
-		return 0, r.Signal(ctx, "price", new(Signal))
+		return 0, testkit.ReceiveSignal(ctx, r, "price", new(Signal))
 	}}, quote
 }
 

@@ -13,13 +13,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/ops/scrape"
 	"github.com/distgear/distgear/metrics"
 )
 
 // New returns a collector of the metrics of n. The node counts its work from now on.
 func New(n *distgear.Node, cfg metrics.Config) prometheus.Collector {
-	n.Room().Meters.Enable()
+	nodeapi.Of(n).Meters.Enable()
 	return collector{n, cfg}
 }
 
@@ -36,9 +37,9 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	var s scrape.Scrape
 	if c.cfg.Cluster {
-		s.AddCluster(context.Background(), c.node.Room().Inspect, c.node.Room().HandlesDurably)
+		s.AddCluster(context.Background(), nodeapi.Of(c.node).Inspect, nodeapi.Of(c.node).HandlesDurably)
 	}
-	s.AddNode(context.Background(), c.node.Room())
+	s.AddNode(context.Background(), nodeapi.Of(c.node))
 
 	for _, f := range s.Families {
 		desc := prometheus.NewDesc(f.Name, f.Help, f.Labels, nil)

@@ -24,6 +24,7 @@ import (
 	"github.com/distgear/distgear/internal/hub/backupfeed"
 	"github.com/distgear/distgear/internal/hub/continuous"
 	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
@@ -245,7 +246,7 @@ func wantLargeTasks(t *testing.T, n *distgear.Node, ids ...string) {
 	}
 
 	// Ops.Resume would wait for the nodes of the restored moment, which are members until their TTL ends.
-	must.OK(t, tasks.NewDurableQueue(n.Room(), "work", tasks.Limits{}, false).Pause(within(t), ""))
+	must.OK(t, tasks.NewDurableQueue(nodeapi.Of(n), "work", tasks.Limits{}, false).Pause(within(t), ""))
 	ctx, stop := context.WithCancel(t.Context())
 	var working sync.WaitGroup
 	defer working.Wait()

@@ -98,7 +98,7 @@ func TestRestore_WorkIsPaused(t *testing.T) {
 	f := follow(t, h.URL(), dest, hub.FollowConfig{})
 	f.catchUp()
 	n := join(t, h.URL(), sleeper, ticker)
-	must.OK(t, schedule.Every(within(t), n, "tick", "@every 1s", ticker, 0))
+	must.OK(t, schedule.EveryWith(within(t), n, "tick", "@every 1s", ticker, 0, schedule.Config{}))
 	_, err := executor.Submit(within(t), pool(n), task, 0)
 	must.OK(t, err)
 	_, err = executor.Submit(within(t), executor.Config{Durable: true}.New(n, "held"), task, 0)

@@ -2,7 +2,7 @@
 // durable runs. It gives them the node's session with the ledger, the means to run commands, and a
 // place for their per-node state.
 //
-//	api := n.Room()
+//	api := nodeapi.Of(n)
 //	reg := api.Value(key{}, func() any { return newRegistry(api) }).(*registry)
 //
 // # Files

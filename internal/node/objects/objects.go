@@ -7,7 +7,7 @@
 // goroutines. A process that is alone has no hub. Its locks, maps and queues keep their whole
 // state themselves.
 //
-//	h := objects.Host{Node: n.Room(), LostError: lostError}
+//	h := objects.Host{Node: nodeapi.Of(n), LostError: lostError}
 //	b := objects.Get(h, objects.ID{Kind: proto.KindCounter, Name: "hits"}, nil)
 //	a, err := b.Do(ctx, "add", proto.Op{Verb: proto.VerbCounterAdd, A: 1}, false)
 //

@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -24,7 +25,7 @@ func TestDurable_WorkersLeaveTogether(t *testing.T) {
 		return 0, nil
 	}}
 	c := testcluster.New(t, geartest.Nodes{Count: 1})
-	ex, node := durably.New(c.Here(), durableName), c.Here().Room()
+	ex, node := durably.New(c.Here(), durableName), nodeapi.Of(c.Here())
 	q := tasks.NewDurableQueue(node, durableName, tasks.Limits{}, false)
 
 	var leaves [2]func(context.Context)
@@ -53,7 +54,7 @@ func TestDurable_WorkersLeaveTogether(t *testing.T) {
 func TestDurable_StoppingWorkerLosesNoTask(t *testing.T) {
 	once := &distgear.Action[int, int]{Name: "once", Do: func(_ context.Context, n int) (int, error) { return n, nil }}
 	c := testcluster.New(t, geartest.Nodes{Count: 1})
-	ex, node := durably.New(c.Here(), durableName), c.Here().Room()
+	ex, node := durably.New(c.Here(), durableName), nodeapi.Of(c.Here())
 	q := tasks.NewDurableQueue(node, durableName, tasks.Limits{}, false)
 	addWorker := func() func(context.Context) {
 		return q.AddWorker(tasks.NewWorker(node, 1, map[string]any{"once": once}, false))
@@ -91,7 +92,7 @@ func TestDurable_StoppingWorkerLosesNoLargeTask(t *testing.T) {
 			}}
 			handlers := map[string]any{"once": once}
 			c := testcluster.New(t, geartest.Nodes{Count: 1})
-			here, there := c.Here().Room(), c.Node(c.Name(0)).Room()
+			here, there := nodeapi.Of(c.Here()), nodeapi.Of(c.Node(c.Name(0)))
 			q := tasks.NewDurableQueue(there, durableName, tasks.Limits{}, false)
 			transfers, w := q.DelayTransfers(), tasks.NewWorker(there, 1, handlers, false)
 			leave := q.AddWorker(w)

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -26,7 +27,7 @@ func TestFast_StoredInputIsGone(t *testing.T) {
 	t.Parallel()
 	size := &distgear.Action[string, int]{Name: "size", Do: func(_ context.Context, s string) (int, error) { return len(s), nil }}
 	c := testcluster.New(t, geartest.Nodes{Count: 1})
-	node := c.Node(c.Name(0)).Room()
+	node := nodeapi.Of(c.Node(c.Name(0)))
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"size": size}, false))()
 
 	kind := tasks.TaskPrefix("fast", 1) + "size"
@@ -62,7 +63,7 @@ func TestFast_RecallOvertakesAttempt(t *testing.T) {
 		return 0, ctx.Err()
 	}}
 	c := testcluster.New(t, geartest.Nodes{Count: 2})
-	node := c.Node(c.Name(0)).Room()
+	node := nodeapi.Of(c.Node(c.Name(0)))
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"block": block}, false))()
 
 	// The queue of another node takes the only slot.
@@ -109,7 +110,7 @@ func TestFast_RecallIsLost(t *testing.T) {
 		return 0, ctx.Err()
 	}}
 	c := testcluster.New(t, geartest.Nodes{Count: 2})
-	node := c.Node(c.Name(0)).Room()
+	node := nodeapi.Of(c.Node(c.Name(0)))
 	defer tasks.OfferWorker(node, "fast", tasks.NewWorker(node, 1, map[string]any{"block": block}, false))()
 
 	// The queue of another node takes the only slot.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -28,7 +29,7 @@ func (b heldBody) SetResult([]byte) error {
 
 // A task ends before its job does. Await and the watchers of a batch wait for the job.
 func TestQueue_WaitsForJobsToEnd(t *testing.T) {
-	node := testcluster.New(t, geartest.Nodes{Count: 1}).Here().Room()
+	node := nodeapi.Of(testcluster.New(t, geartest.Nodes{Count: 1}).Here())
 	limits := tasks.Limits{Capacity: 1}
 	for name, q := range map[string]tasks.Queue{
 		"fast":    tasks.NewFastQueue(node, "fast", limits, false, time.Minute),

@@ -93,7 +93,7 @@ func serve(t testing.TB) (url, hub string) {
 			return "", err
 		}
 		var words string
-		if err := r.Signal(ctx, "words", &words); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "words", &words); err != nil {
 			return "", err
 		}
 		a, err := r.Approve(ctx, "print")
@@ -124,7 +124,7 @@ func serve(t testing.TB) (url, hub string) {
 		when   string
 		missed schedule.Missed
 	}{"nightly": {"TZ=Europe/Vienna 0 3 * * *", schedule.CatchUpAll}, "weekly": {"@weekly", schedule.LeaveOut}} {
-		if err := schedule.Every(ctx, n, name, s.when, sign, "draft", s.missed); err != nil {
+		if err := schedule.EveryWith(ctx, n, name, s.when, sign, "draft", schedule.Config{Missed: s.missed}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/hub/dirsocket"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 )
 
@@ -53,7 +54,7 @@ func (a *app) newProgramClient(network *dirsocket.Network) (*client, error) {
 	if err != nil {
 		return nil, command.Errorf(command.Unreachable, "the program does not respond: %w", err)
 	}
-	n.Room().ShortLived = true
+	nodeapi.Of(n).ShortLived = true
 	a.cleanups = append(a.cleanups, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()

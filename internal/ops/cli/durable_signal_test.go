@@ -23,7 +23,7 @@ func TestSignal_Misspelt(t *testing.T) {
 	}
 	order := &distgear.Event[int, int]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
 		var p payment
-		err := r.Signal(ctx, "paid", &p)
+		err := testkit.ReceiveSignal(ctx, r, "paid", &p)
 		return p.Amount, err
 	}}
 	handlers := func(*distgear.Node) []distgear.Handler { return []distgear.Handler{order} }

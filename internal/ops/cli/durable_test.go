@@ -62,7 +62,7 @@ func TestParkedRuns(t *testing.T) {
 			if err := r.Do(ctx, &p); err != nil {
 				return "", err
 			}
-			return in, r.Signal(ctx, "paid", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 		}}
 		_, leave = join(distgear.Config{Hub: hub.HubURL(), Name: cluster.NodeName(name), Handlers: []distgear.Handler{check, reserve, order}})
 		testkit.Eventually(t, "the hub knows what "+name+" handles", func() bool {

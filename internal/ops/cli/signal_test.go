@@ -99,7 +99,7 @@ func TestSignal_RepliesStatusesAndRounds(t *testing.T) {
 				t.Fatalf("the stream has ended: %v", lines.Err())
 			}
 		}
-		check(n.SignalRun(t.Context(), "r", "next", nil))
+		check(n.TellRun(t.Context(), "r", distgear.Signal{Name: "next"}))
 	}
 
 	runs(command.OK, "", "signal r end")

@@ -2,7 +2,7 @@
 // in the text format of Prometheus. It gives each metric its name, its labels and its help.
 //
 //	var s scrape.Scrape
-//	s.AddNode(ctx, n.Room())
+//	s.AddNode(ctx, nodeapi.Of(n))
 //	text := s.AppendText(nil)
 //
 // It does not use Prometheus's client library: see docs/adr/observability.md.

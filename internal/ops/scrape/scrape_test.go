@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
@@ -33,14 +34,14 @@ func join(t *testing.T, cfg distgear.Config) *distgear.Node {
 	cfg.Logger, cfg.TTL = slog.New(slog.DiscardHandler), testkit.TTL
 	n := must(distgear.Join(t.Context(), cfg))
 	t.Cleanup(func() { _ = n.Leave(context.Background()) })
-	n.Room().Meters.Enable()
+	nodeapi.Of(n).Meters.Enable()
 	return n
 }
 
 func scrapeOf(ctx context.Context, n *distgear.Node) *Scrape {
 	var s Scrape
-	s.AddCluster(ctx, n.Room().Inspect, n.Room().HandlesDurably)
-	s.AddNode(ctx, n.Room())
+	s.AddCluster(ctx, nodeapi.Of(n).Inspect, nodeapi.Of(n).HandlesDurably)
+	s.AddNode(ctx, nodeapi.Of(n))
 	s.AddRuntime(ctx)
 	return &s
 }
@@ -99,7 +100,7 @@ func busyScrape(t *testing.T) *Scrape {
 	var s *Scrape
 	testkit.Eventually(t, "the owner counts the run, and the hub answers in time", func() bool {
 		s = scrapeOf(ctx, n)
-		return n.Room().RunStates()["running"] == 0 && s.Families["distgear_runs_total"] != nil &&
+		return nodeapi.Of(n).RunStates()["running"] == 0 && s.Families["distgear_runs_total"] != nil &&
 			s.Families["distgear_objects"] != nil && s.Families["distgear_ledger_size_bytes"] != nil
 	})
 	s.addObjects(largeObjects(), nil)

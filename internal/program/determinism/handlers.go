@@ -8,7 +8,7 @@ import (
 )
 
 // durableOnly lists the calls that fail in a run that is not durable.
-const durableOnly = "Run.Signal Run.Approve Run.Receive Run.ReceiveWithin Run.Continue Event.RaiseFrom"
+const durableOnly = "Run.Approve Run.Receive Run.ReceiveWithin Run.Continue Event.RaiseFrom"
 
 // A handlerSearch finds the handlers of durable events, and collects their slips.
 type handlerSearch struct {

@@ -127,7 +127,7 @@ func (s *pathSearch) evaluateBinary(e *ast.BinaryExpr, p *path) value {
 func (s *pathSearch) evaluateCall(call *ast.CallExpr, p *path) value {
 	if s.isWait(call) {
 		name, _ := strings.CutPrefix(s.calleeName(call), Library+".")
-		return value{kind: suspension, ofPlan: !matches(name, "Run.Sleep* Run.Signal Run.Receive* Run.Approve Event.RaiseFrom")}
+		return value{kind: suspension, ofPlan: !matches(name, "Run.Sleep* Run.Receive* Run.Approve Event.RaiseFrom")}
 	}
 
 	isSuspension := func(e ast.Expr) bool { return s.evaluateError(e, p).kind == suspension }

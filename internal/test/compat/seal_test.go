@@ -24,7 +24,7 @@ func fillSealed(t *testing.T, n *distgear.Node, name string) {
 	}
 
 	_, err = e.Raise(ctx, worker, 10, distgear.ID(name))
-	if err := errors.Join(err, worker.AskRun(ctx, id, firstAdded, nil), worker.SignalRun(ctx, id, "untaken", 5)); err != nil {
+	if err := errors.Join(err, worker.AskRun(ctx, id, firstAdded, nil), worker.TellRun(ctx, id, distgear.Signal{Name: "untaken", Value: 5})); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "the run has continued", func() bool {
@@ -51,7 +51,7 @@ func checkSealed(t *testing.T, n *distgear.Node, name string) {
 	}
 
 	var reply int
-	err = errors.Join(worker.AskRun(ctx, id, firstAdded, &reply), worker.SignalRun(ctx, id, "end", nil))
+	err = errors.Join(worker.AskRun(ctx, id, firstAdded, &reply), worker.TellRun(ctx, id, distgear.Signal{Name: "end"}))
 	sum, waitErr := f.Wait(ctx)
 	rec, findErr := worker.FindRun(ctx, id)
 	if err := errors.Join(err, waitErr, findErr, worker.Leave(ctx)); err != nil {

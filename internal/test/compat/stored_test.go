@@ -184,7 +184,7 @@ func open(t *testing.T, dir string, filling bool) *world {
 			return "", err
 		}
 		var word string
-		if err := r.Signal(ctx, "go", &word); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", &word); err != nil {
 			return "", err
 		}
 		approval, err := r.Approve(ctx, "boss")
@@ -250,7 +250,7 @@ func fill(t *testing.T, w *world) {
 		must(err)
 	}
 	must(executor.Every(ctx, w.farm, "hourly", "@hourly", w.render, 7))
-	must(schedule.Every(ctx, w.node, "nightly", "TZ=Europe/Vienna 0 3 * * *", w.nap, 1))
+	must(schedule.EveryWith(ctx, w.node, "nightly", "TZ=Europe/Vienna 0 3 * * *", w.nap, 1, schedule.Config{}))
 	must(schedule.Pause(ctx, w.node, "nightly"))
 
 	_, err = w.order.Raise(ctx, w.node, "x", distgear.ID("order-1"))
@@ -360,7 +360,7 @@ func checkRuns(ctx context.Context, t *testing.T, w *world) {
 		t.Errorf("the run that sleeps for 20 years: %+v, %v", r, err)
 	}
 
-	if err := w.node.SignalRun(ctx, "order-1", "go", "now"); err != nil {
+	if err := w.node.TellRun(ctx, "order-1", distgear.Signal{Name: "go", Value: "now"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.node.ApproveRun(ctx, "order-1", "boss", record.Approval{Approved: true, By: "ann"}); err != nil {

@@ -46,7 +46,7 @@ func fillTalk(t *testing.T, n *distgear.Node, name string) {
 		rec, err := n.FindRun(ctx, id)
 		return err == nil && rec.Round == 1
 	})
-	err = errors.Join(err, worker.Leave(ctx), n.SignalRun(ctx, id, "end", nil))
+	err = errors.Join(err, worker.Leave(ctx), n.TellRun(ctx, id, distgear.Signal{Name: "end"}))
 	if _, late := e.Raise(ctx, n, 20, distgear.ID(name), lateAdded); errors.Join(err, late) != nil {
 		t.Fatal(err, late)
 	}

@@ -238,7 +238,7 @@ func (w *week) sendNote(p *purchase) {
 	defer cancel()
 
 	s := sentSignal{value: fmt.Sprint("note ", len(p.signals), " for ", secret), answer: refused}
-	switch err := w.front.SignalRun(ctx, record.RunID(p.ID), "note", s.value); {
+	switch err := w.front.TellRun(ctx, record.RunID(p.ID), distgear.Signal{Name: "note", Value: s.value}); {
 	case err == nil:
 		s.answer = accepted
 	case errors.Is(err, distgear.ErrUnknown), ctx.Err() != nil:

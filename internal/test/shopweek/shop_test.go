@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
 
@@ -169,7 +170,7 @@ func (s *shop) takeNotes(ctx context.Context, r *distgear.Run, o order) error {
 	in := request{Order: o, Run: r.ID()}
 	for {
 		var note string
-		err := r.Signal(open, "note", &note)
+		err := testkit.ReceiveSignal(open, r, "note", &note)
 		if errors.Is(err, context.DeadlineExceeded) {
 			break
 		}
@@ -233,7 +234,7 @@ func resultOf(ctx context.Context, r *distgear.Run, p *distgear.Plan, last *dist
 
 // call asks the book for an effect, and returns the number of its entry.
 func (s *shop) call(ctx context.Context, what effect, in request) (int, error) {
-	body, err := json.Marshal(entry{request: in, What: what, Key: distgear.StepKeyOf(ctx), Node: s.node})
+	body, err := json.Marshal(entry{request: in, What: what, Key: distgear.StepIdempotencyKey(ctx), Node: s.node})
 	if err != nil {
 		return 0, err
 	}

@@ -136,7 +136,7 @@ func openShop(t *testing.T, s size) *week {
 
 func (w *week) declareStocktake() {
 	deliver(w, "schedules", "stocktake", func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, schedule.Every(ctx, w.front, "stocktake", "@every 1s", w.shop.stocktake, secret, schedule.CatchUp)
+		return struct{}{}, schedule.EveryWith(ctx, w.front, "stocktake", "@every 1s", w.shop.stocktake, secret, schedule.Config{Missed: schedule.CatchUp})
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -29,7 +30,7 @@ func failures(s *site, a *distgear.Action[int, int]) map[string]error {
 	t, ctx, errs := s.t, s.t.Context(), map[string]error{}
 	order := &distgear.Event[int, int]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 		_, err := a.Run(ctx, r, distgear.Any(), in)
-		if err := r.Signal(ctx, "go", nil); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 			return 0, err
 		}
 		errs["replayed step"] = err

@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest/replay"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
@@ -18,7 +19,7 @@ func TestFormerly_Event(t *testing.T) {
 		ctx, note := t.Context(), noting[string](s, "note")
 		on := func(ctx context.Context, r *distgear.Run, in string) error {
 			if in != "scheduled" {
-				if err := r.Signal(ctx, "go", nil); err != nil {
+				if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 					return err
 				}
 			}
@@ -30,7 +31,7 @@ func TestFormerly_Event(t *testing.T) {
 
 		old := s.join(before, note)
 		must.Raise(t, s.hub, before, "waiting", distgear.ID("a"))
-		must.OK(t, schedule.Every(ctx, s.hub, "monthly", "@monthly", before, "scheduled"))
+		must.OK(t, schedule.EveryWith(ctx, s.hub, "monthly", "@monthly", before, "scheduled", schedule.Config{}))
 		s.await("a", record.Waiting)
 		s.deploy(old, after, note)
 

@@ -113,7 +113,7 @@ func (s *site) await(id record.RunID, state record.RunState, texts ...string) {
 
 func (s *site) signal(id record.RunID, name string, v any) {
 	s.t.Helper()
-	must.OK(s.t, s.hub.SignalRun(s.t.Context(), id, name, v))
+	must.OK(s.t, s.hub.TellRun(s.t.Context(), id, distgear.Signal{Name: name, Value: v}))
 }
 
 // noting returns an action whose effects are its name and its input.

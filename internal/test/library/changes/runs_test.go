@@ -72,7 +72,7 @@ func payout[P any](s *site, from source, made P) []distgear.Handler {
 		}
 		p, err := get()
 		if err == nil && from != fromPending && from != fromStepFunc {
-			err = r.Signal(ctx, "go", nil)
+			err = testkit.ReceiveSignal(ctx, r, "go", nil)
 		}
 		if err == nil && from != fromStepFunc {
 			_, err = pay.Run(ctx, r, distgear.Any(), p)
@@ -96,16 +96,16 @@ func payout[P any](s *site, from source, made P) []distgear.Handler {
 			case fromStepFunc:
 				var first, second distgear.Plan
 				pay.StepFunc(&second, distgear.Any(), quote.Step(&first, distgear.Any(), "").Result)
-				if err = errors.Join(r.Do(ctx, &first), r.Signal(ctx, "go", nil)); err != nil {
+				if err = errors.Join(r.Do(ctx, &first), testkit.ReceiveSignal(ctx, r, "go", nil)); err != nil {
 					return p, err
 				}
 				return p, r.Do(ctx, &second)
 			case fromPending:
-				if err = r.Signal(ctx, "go", nil); err != nil {
+				if err = testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 					return p, err
 				}
 			}
-			err = r.Signal(ctx, "price", &p)
+			err = testkit.ReceiveSignal(ctx, r, "price", &p)
 			return p, err
 		})
 	})
@@ -173,7 +173,9 @@ func TestChanged_RetypedParksUntilTakenBack(t *testing.T) {
 // A run that has done nothing but wait has no journal that could say which release has begun it.
 func TestChanged_InputOfARunThatHasOnlyWaited(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
-		before := durable("wait", func(ctx context.Context, r *distgear.Run, _ price) error { return r.Signal(ctx, "go", nil) })
+		before := durable("wait", func(ctx context.Context, r *distgear.Run, _ price) error {
+			return testkit.ReceiveSignal(ctx, r, "go", nil)
+		})
 		old := s.join(before)
 		must.Raise(t, s.hub, before, price{1250, 7}, distgear.ID("a"))
 		s.await("a", record.Waiting)
@@ -319,7 +321,7 @@ func TestCallers_BadSignalsAreErrors(t *testing.T) {
 		sum := &distgear.Event[int, []int]{Name: "sum", Durable: true, On: func(ctx context.Context, r *distgear.Run, n int) (all []int, _ error) {
 			for len(all) < n {
 				var p price
-				if err := r.Signal(ctx, "price", &p); errors.Is(err, distgear.ErrInvalid) {
+				if err := testkit.ReceiveSignal(ctx, r, "price", &p); errors.Is(err, distgear.ErrInvalid) {
 					p.Amount--
 				} else if err != nil {
 					return nil, err
@@ -334,7 +336,7 @@ func TestCallers_BadSignalsAreErrors(t *testing.T) {
 		s.signal("a", "price", "text")
 		s.signal("a", "price", json.RawMessage(`{"Amount":"x"}`))
 		s.await("a", record.Waiting)
-		must.OK(t, n.SignalRun(t.Context(), "a", "price", retyped{})) // this program has only one version
+		must.OK(t, n.TellRun(t.Context(), "a", distgear.Signal{Name: "price", Value: retyped{}})) // this program has only one version
 		s.await("a", record.Waiting)
 
 		// This may be a newer version of the type, until an operator says otherwise.
@@ -379,7 +381,7 @@ func ignoring[P any](made P) []distgear.Handler {
 	quote := &distgear.Action[string, P]{Name: "quote", Do: func(context.Context, string) (P, error) { return made, nil }}
 	e := &distgear.Event[struct{}, struct{}]{Name: "ignoring", Durable: true, On: func(ctx context.Context, r *distgear.Run, in struct{}) (struct{}, error) {
 		_, _ = quote.Run(ctx, r, distgear.Any(), "")
-		_ = r.Signal(ctx, "go", nil)
+		_ = testkit.ReceiveSignal(ctx, r, "go", nil)
 		return in, nil
 	}}
 	return []distgear.Handler{quote, e}

@@ -36,7 +36,7 @@ func TestAnIntegerThatIsRoundedInAnInterfaceIsReported(t *testing.T) {
 
 func TestAHandlerThatSpinsIsNamed(t *testing.T) {
 	e := &distgear.Event[struct{}, struct{}]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, in struct{}) (struct{}, error) {
-		for r.Signal(ctx, "add", nil) != nil {
+		for testkit.ReceiveSignal(ctx, r, "add", nil) != nil {
 			testkit.Elapse(100 * time.Millisecond)
 		}
 		return in, nil

@@ -20,7 +20,7 @@ func paying(s *site) *distgear.Event[price, struct{}] {
 	return durable("order", func(ctx context.Context, r *distgear.Run, in price) error {
 		_, err := noting[price](s, "pay").Run(ctx, r, distgear.Any(), in)
 		if err == nil {
-			err = r.Signal(ctx, "fail", nil)
+			err = testkit.ReceiveSignal(ctx, r, "fail", nil)
 		}
 		return errors.Join(err, errors.New("as told"))
 	})

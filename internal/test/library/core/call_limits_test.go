@@ -30,16 +30,16 @@ func TestCall_Times(t *testing.T) {
 	const most = 49 * 24 * time.Hour
 	for range 50 {
 		a := &action{Name: "left", Timeout: time.Minute + time.Duration(r.Int64N(int64(2*most)))}
-		a.Queue = max(time.Minute, time.Duration(r.Int64()>>r.IntN(24))) // also what no clock can count to
+		a.QueueTimeout = max(time.Minute, time.Duration(r.Int64()>>r.IntN(24))) // also what no clock can count to
 		got, err := a.Call(t.Context(), c.Here(), distgear.Any(), 0)
 		switch {
 		case a.Timeout > most+24*time.Hour && !errors.Is(err, distgear.ErrInvalid):
 			t.Errorf("Timeout %v: %v, %v", a.Timeout, got, err)
 		case a.Timeout <= most && (err != nil || got > a.Timeout+time.Millisecond || got < a.Timeout-time.Minute):
-			t.Errorf("Timeout %v, Queue %v: there are %v, %v", a.Timeout, a.Queue, got, err)
+			t.Errorf("Timeout %v, Queue %v: there are %v, %v", a.Timeout, a.QueueTimeout, got, err)
 		}
 	}
-	for what, bad := range map[string]*action{"Timeout below zero": {Timeout: -1}, "Queue": {Queue: -1}, "Retries": {Retries: -1}, "Timeout": {Timeout: math.MaxInt64}} {
+	for what, bad := range map[string]*action{"Timeout below zero": {Timeout: -1}, "Queue": {QueueTimeout: -1}, "Retries": {Retries: -1}, "Timeout": {Timeout: math.MaxInt64}} {
 		bad.Name = "left"
 		if _, err := bad.Call(t.Context(), c.Here(), distgear.Any(), 0); !errors.Is(err, distgear.ErrInvalid) {
 			t.Errorf("%s: %v", what, err)

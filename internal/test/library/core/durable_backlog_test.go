@@ -132,7 +132,7 @@ func TestBacklog_ASuspendedParentIsCancelled(t *testing.T) {
 			reserve := counting("reserve", new(atomic.Int64))
 			reserve.Undo = func(context.Context, distgear.Did[int, int]) error { return bank.call() }
 			approve := &distgear.Event[int, int]{Name: "approve", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
-				return in, r.Signal(ctx, "never", nil)
+				return in, testkit.ReceiveSignal(ctx, r, "never", nil)
 			}}
 			booking := &distgear.Event[int, int]{Name: "booking", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 				p := distgear.Plan{Rollback: true}

@@ -114,7 +114,7 @@ func stormHandlers(role string) []distgear.Handler {
 	return []distgear.Handler{&distgear.Event[storm, string]{Name: "storm", Durable: true,
 		On: func(ctx context.Context, r *distgear.Run, in storm) (string, error) {
 			if in.Signal {
-				if err := r.Signal(ctx, "go", nil); err != nil {
+				if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 					return "", err
 				}
 			}
@@ -328,7 +328,9 @@ func (c *chaos) raise(ctx context.Context, random *rand.Rand, raiser int) {
 		c.runs[f.ID()] = s
 		c.mu.Unlock()
 		if s.in.Signal {
-			_, err := again(c.ctx, func(ctx context.Context) (any, error) { return nil, c.n.SignalRun(ctx, f.ID(), "go", nil) })
+			_, err := again(c.ctx, func(ctx context.Context) (any, error) {
+				return nil, c.n.TellRun(ctx, f.ID(), distgear.Signal{Name: "go"})
+			})
 			if err != nil && !errors.Is(err, distgear.ErrInvalid) { // one that was answered unknown was taken, and the run has ended
 				c.t.Errorf("signalling %s: %v", id, err)
 			}
@@ -359,7 +361,7 @@ func (c *chaos) help(ended chan struct{}) (helped int) {
 		case <-ended:
 			return helped
 		case <-late:
-			for r, err := range c.n.Runs(c.ctx) {
+			for r, err := range c.n.SearchRuns(c.ctx, record.Query{}) {
 				if err != nil || !r.State.Final() {
 					c.t.Errorf("run %s is %s at %q: %s %v", r.ID, r.State, r.Node, r.Error, err)
 				}
@@ -367,7 +369,7 @@ func (c *chaos) help(ended chan struct{}) (helped int) {
 			c.t.Fatalf("%v after the last fault not all runs have ended", testkit.Patience)
 		case <-next.C:
 		}
-		for r, err := range c.n.Runs(c.ctx) {
+		for r, err := range c.n.SearchRuns(c.ctx, record.Query{}) {
 			if err != nil {
 				continue // the hub is being taken over
 			}

@@ -92,7 +92,7 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 	await := func(state record.RunState) {
 		t.Helper()
 		testkit.Eventually(t, "the run is "+string(state), func() bool {
-			for rec, err := range n.Runs(t.Context()) { // FindRun would read the journal each time
+			for rec, err := range n.SearchRuns(t.Context(), record.Query{}) { // FindRun would read the journal each time
 				return err == nil && rec.State == state
 			}
 			return false

@@ -54,7 +54,7 @@ func TestDurable_ParkedWithTheCause(t *testing.T) {
 				return 0, err
 			}
 		}
-		return in.Amount, r.Signal(ctx, "go", nil)
+		return in.Amount, testkit.ReceiveSignal(ctx, r, "go", nil)
 	}
 	order := &distgear.Event[before, int]{Name: "order", Durable: true, On: pay}
 	refund := &distgear.Event[before, int]{Name: "refund", Durable: true, On: pay}
@@ -90,7 +90,7 @@ func TestDurable_ParkedWithTheCause(t *testing.T) {
 			return 0, errors.New("the database is away")
 		}})
 	for _, r := range runs {
-		if err := here.SignalRun(ctx, r.id, "go", nil); err != nil {
+		if err := here.TellRun(ctx, r.id, distgear.Signal{Name: "go"}); err != nil {
 			t.Fatal(err)
 		}
 	}

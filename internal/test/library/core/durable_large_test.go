@@ -33,7 +33,7 @@ func TestDurable_D10_LargeValues(t *testing.T) {
 		if err := r.Do(ctx, &p); err != nil {
 			return "", err
 		}
-		if err := r.Signal(ctx, "go", nil); err != nil { // it is given back, and leased with its journal
+		if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil { // it is given back, and leased with its journal
 			return "", err
 		}
 		return b.Result()
@@ -56,10 +56,10 @@ func TestDurable_D10_LargeValues(t *testing.T) {
 		if _, err := event.Raise(ctx, n, in+"!", distgear.ID("large-1")); !errors.Is(err, distgear.ErrConflict) {
 			t.Errorf("another input: %v", err)
 		}
-		if err := n.SignalRun(ctx, f.ID(), "go", in); !errors.Is(err, distgear.ErrInvalid) {
+		if err := n.TellRun(ctx, f.ID(), distgear.Signal{Name: "go", Value: in}); !errors.Is(err, distgear.ErrInvalid) {
 			t.Errorf("a large signal: %v", err)
 		}
-		if err := n.SignalRun(ctx, f.ID(), "go", nil); err != nil {
+		if err := n.TellRun(ctx, f.ID(), distgear.Signal{Name: "go"}); err != nil {
 			t.Fatal(err)
 		}
 		if out, err := f.Wait(ctx); err != nil || out != strings.ToUpper(in)+"X" {

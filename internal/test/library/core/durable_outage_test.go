@@ -75,7 +75,7 @@ func TestOutage_AStuckUndoGoesOnTrying(t *testing.T) {
 		if failed := bank.failed.Load(); rec.State != record.Stuck || failed < 140 || failed > 180 || calls.Load() > failed+5 {
 			t.Errorf("after a day the run is %s; %d refunds have failed, in %d calls of the handler", rec.State, failed, calls.Load())
 		}
-		for listed, err := range n.Runs(t.Context()) {
+		for listed, err := range n.SearchRuns(t.Context(), record.Query{}) {
 			if listed.State != record.Stuck || err != nil {
 				t.Errorf("the list has it as %s, %v", listed.State, err)
 			}
@@ -172,7 +172,7 @@ func TestOutage_SchedulesCatchUpAsTheySay(t *testing.T) {
 		}}
 
 		for i, missed := range []schedule.Missed{schedule.CatchUp, schedule.LeaveOut, schedule.CatchUpAll} {
-			if err := schedule.Every(t.Context(), f.hub, "tidy-"+string(rune('a'+i)), "@every 30s", tidy, i, missed); err != nil {
+			if err := schedule.EveryWith(t.Context(), f.hub, "tidy-"+string(rune('a'+i)), "@every 30s", tidy, i, schedule.Config{Missed: missed}); err != nil {
 				t.Fatal(err)
 			}
 		}

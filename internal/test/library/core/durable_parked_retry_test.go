@@ -56,7 +56,7 @@ func tryAgain(t *testing.T, network *testcluster.Network, within bool) *triedAga
 		if err := r.Do(ctx, &p); err != nil {
 			return "", err
 		}
-		return in, r.Signal(ctx, "paid", nil)
+		return in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 	}}
 	s.Cluster = network.New(geartest.Nodes{
 		Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{check, reserve, s.order} },
@@ -76,7 +76,7 @@ func tryAgain(t *testing.T, network *testcluster.Network, within bool) *triedAga
 	}
 	s.becomes(t, record.Waiting)
 	changed.Store(true)
-	if err := n.SignalRun(t.Context(), s.run.ID(), "paid", nil); err != nil {
+	if err := n.TellRun(t.Context(), s.run.ID(), distgear.Signal{Name: "paid"}); err != nil {
 		t.Fatal(err)
 	}
 	s.becomes(t, record.Parked)

@@ -52,7 +52,7 @@ func TestDurable_D9_APanicParks(t *testing.T) {
 				t.Error(out, err)
 			}
 		}
-		for rec, err := range n.Runs(ctx) {
+		for rec, err := range n.SearchRuns(ctx, record.Query{}) {
 			if err != nil || rec.ID == f.ID() && (rec.State != record.OK || rec.Error != "") {
 				t.Errorf("it is listed as %s, %q, %v", rec.State, rec.Error, err)
 			}

@@ -111,7 +111,7 @@ func jobHandlers(n *distgear.Node) []distgear.Handler {
 			note(in.Dir, "owner "+string(n.Name()))
 			if strings.Contains(in.What, "signal;") {
 				var word string
-				if err := r.Signal(ctx, "go", &word); err != nil {
+				if err := testkit.ReceiveSignal(ctx, r, "go", &word); err != nil {
 					return "", err
 				}
 				note(in.Dir, "signal "+word)
@@ -347,7 +347,7 @@ func TestDurable_TheHubIsKilled(t *testing.T) {
 			}
 			j.once("do", "a", "b", "c", "d", "e")
 			for err = errors.New("not yet"); err != nil && j.ctx.Err() == nil; {
-				err = ns[1].SignalRun(j.ctx, waits.ID(), "go", "on")
+				err = ns[1].TellRun(j.ctx, waits.ID(), distgear.Signal{Name: "go", Value: "on"})
 			}
 			if out, err := waits.Wait(j.ctx); err != nil {
 				t.Fatal(out, err)

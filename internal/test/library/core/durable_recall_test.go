@@ -148,7 +148,7 @@ func TestDeadline(t *testing.T) {
 	for name, c := range map[string]struct {
 		wait func(ctx context.Context, r *distgear.Run) error
 	}{
-		"a signal": {func(ctx context.Context, r *distgear.Run) error { return r.Signal(ctx, "answer", nil) }},
+		"a signal": {func(ctx context.Context, r *distgear.Run) error { return testkit.ReceiveSignal(ctx, r, "answer", nil) }},
 		"a decision": {func(ctx context.Context, r *distgear.Run) error {
 			_, err := r.Approve(ctx, "it")
 			return err
@@ -160,7 +160,7 @@ func TestDeadline(t *testing.T) {
 					return fmt.Errorf("too early: %v", err) //nolint:errorlint // not as a deadline
 				}
 			}
-			return r.Signal(ctx, "answer", nil)
+			return testkit.ReceiveSignal(ctx, r, "answer", nil)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -44,7 +44,7 @@ func TestRetention_OutlastsOtherRunsAndARestart(t *testing.T) {
 		return in, r.Do(ctx, &p)
 	}}
 	review := &distgear.Event[int, int]{Name: "review", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
-		return in, r.Signal(ctx, "never", nil)
+		return in, testkit.ReceiveSignal(ctx, r, "never", nil)
 	}}
 	trip := &distgear.Event[int, int]{Name: "trip", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 		p := distgear.Plan{Rollback: true}
@@ -89,7 +89,7 @@ func TestRetention_OutlastsOtherRunsAndARestart(t *testing.T) {
 	}
 
 	listed := map[record.RunID]int{}
-	for rec, err := range n.Runs(t.Context()) {
+	for rec, err := range n.SearchRuns(t.Context(), record.Query{}) {
 		if listed[rec.ID]++; err != nil || listed[rec.ID] > 1 {
 			t.Fatalf("run %s is listed %d times: %v", rec.ID, listed[rec.ID], err)
 		}
@@ -251,7 +251,7 @@ func TestSignal_NotTakenIsReported(t *testing.T) {
 
 			run := mustRaise(t, n, cart, 0)
 			testkit.Elapse(5 * time.Second)
-			if err := n.SignalRun(t.Context(), run.ID(), "add", "milk"); err != nil {
+			if err := n.TellRun(t.Context(), run.ID(), distgear.Signal{Name: "add", Value: "milk"}); err != nil {
 				t.Fatal(err)
 			}
 			if terminate {
@@ -278,8 +278,8 @@ func TestSignal_TooManyBytesAreRefused(t *testing.T) {
 	t.Parallel()
 	sum := &distgear.Event[int, int]{Name: "sum", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (taken int, err error) {
 		var count int
-		for err = r.Signal(ctx, "count", &count); err == nil && taken < count; taken++ {
-			err = r.Signal(ctx, "part", nil)
+		for err = testkit.ReceiveSignal(ctx, r, "count", &count); err == nil && taken < count; taken++ {
+			err = testkit.ReceiveSignal(ctx, r, "part", nil)
 		}
 		return taken, err
 	}}
@@ -288,13 +288,13 @@ func TestSignal_TooManyBytesAreRefused(t *testing.T) {
 	run, accepted := mustRaise(t, n, sum, 0), 0
 
 	for ; accepted < 100; accepted++ {
-		if err := n.SignalRun(t.Context(), run.ID(), "part", strings.Repeat("x", 200<<10)); errors.Is(err, distgear.ErrOverloaded) {
+		if err := n.TellRun(t.Context(), run.ID(), distgear.Signal{Name: "part", Value: strings.Repeat("x", 200<<10)}); errors.Is(err, distgear.ErrOverloaded) {
 			break
 		} else if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := n.SignalRun(t.Context(), run.ID(), "count", accepted); err != nil || accepted != 15 {
+	if err := n.TellRun(t.Context(), run.ID(), distgear.Signal{Name: "count", Value: accepted}); err != nil || accepted != 15 {
 		t.Fatalf("after %d large signals: %v", accepted, err)
 	}
 

@@ -114,7 +114,7 @@ func raisedOnce(t *testing.T, n *distgear.Node, o *order) {
 		t.Errorf("another input: %v", err)
 	}
 	listed := 0
-	for rec, err := range n.Runs(ctx) { // the ledger tells of it: no node remembers it
+	for rec, err := range n.SearchRuns(ctx, record.Query{}) { // the ledger tells of it: no node remembers it
 		if err == nil && rec.ID == f.ID() && rec.State == record.OK && rec.Durable && rec.Node != "" && !rec.Started.IsZero() && !rec.Ended.IsZero() {
 			listed++
 		}
@@ -129,7 +129,7 @@ func TestDurable_D7_SignalsAndSleep(t *testing.T) {
 	t.Parallel()
 	o := newOrder(func(ctx context.Context, o *order, r *distgear.Run, in int) (int, error) {
 		var word int
-		if err := r.Signal(ctx, "go", &word); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", &word); err != nil {
 			return 0, err
 		}
 		if err := r.Sleep(ctx, 1500*time.Millisecond); err != nil {
@@ -153,7 +153,7 @@ func TestDurable_D7_SignalsAndSleep(t *testing.T) {
 			rec, err := n.FindRun(ctx, f.ID())
 			return err == nil && rec.State == record.Waiting && len(rec.Waits) > 0
 		})
-		if err := n.SignalRun(ctx, f.ID(), "go", 5); err != nil {
+		if err := n.TellRun(ctx, f.ID(), distgear.Signal{Name: "go", Value: 5}); err != nil {
 			t.Fatal(err)
 		}
 		if err := n.ApproveRun(ctx, f.ID(), "ship", record.Approval{Approved: true, By: "me"}); err != nil {
@@ -166,10 +166,10 @@ func TestDurable_D7_SignalsAndSleep(t *testing.T) {
 		if err != nil || rec.State != record.OK || len(rec.Plans) != 1 || len(rec.Plans[0].Steps) != 2 || string(rec.Result) != "100" {
 			t.Errorf("%+v %v", rec, err)
 		}
-		if err := n.SignalRun(ctx, f.ID(), "go", 5); !errors.Is(err, distgear.ErrInvalid) {
+		if err := n.TellRun(ctx, f.ID(), distgear.Signal{Name: "go", Value: 5}); !errors.Is(err, distgear.ErrInvalid) {
 			t.Errorf("a signal to a run that has ended: %v", err)
 		}
-		if err := n.SignalRun(ctx, "nobody", "go", 5); !errors.Is(err, distgear.ErrNoRun) {
+		if err := n.TellRun(ctx, "nobody", distgear.Signal{Name: "go", Value: 5}); !errors.Is(err, distgear.ErrNoRun) {
 			t.Errorf("a signal to no run: %v", err)
 		}
 	})
@@ -181,7 +181,7 @@ func TestDurable_Cancelled(t *testing.T) {
 		if _, err := payAndShip(ctx, o, r, in); err != nil {
 			return 0, err
 		}
-		return 0, r.Signal(ctx, "never", nil)
+		return 0, testkit.ReceiveSignal(ctx, r, "never", nil)
 	})
 	placements(t, o, func(t *testing.T, n *distgear.Node) {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -211,7 +211,7 @@ func TestDurable_Cancelled(t *testing.T) {
 			t.Errorf("%+v", last)
 		}
 		listed := false
-		for rec, err := range n.Runs(ctx) {
+		for rec, err := range n.SearchRuns(ctx, record.Query{}) {
 			listed = listed || err == nil && rec.ID == f.ID() && rec.State.Final()
 		}
 		if !listed {
@@ -242,7 +242,7 @@ func TestDurable_D7_ManyRunsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		many := testkit.Sized(2000, 10_000)
 		o := newOrder(func(ctx context.Context, _ *order, r *distgear.Run, in int) (int, error) {
-			return in, r.Signal(ctx, "go", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "go", nil)
 		})
 		n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{o.event} }}).Here()
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
@@ -266,7 +266,7 @@ func TestDurable_D7_ManyRunsWait(t *testing.T) {
 			t.Errorf("%d goroutines began in 100 ms while all wait", n)
 		}
 		for _, i := range []int{0, many / 2, many - 1} {
-			if err := n.SignalRun(ctx, fs[i].ID(), "go", nil); err != nil {
+			if err := n.TellRun(ctx, fs[i].ID(), distgear.Signal{Name: "go"}); err != nil {
 				t.Fatal(err)
 			}
 			if out, err := fs[i].Wait(ctx); err != nil || out != i {

@@ -52,7 +52,7 @@ func (s *shop) join(name string, isNew bool) *distgear.Node {
 		if err := r.Do(ctx, &p); err != nil {
 			return "", err
 		}
-		return "shipped " + in, r.Signal(ctx, "paid", nil)
+		return "shipped " + in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 	}}
 	return s.network.Join(distgear.Config{
 		Hub: s.c.Here().HubURL(), Name: cluster.NodeName(name), Handlers: []distgear.Handler{check, reserve, order}, Logger: slog.New(slog.DiscardHandler),
@@ -77,7 +77,7 @@ func (s *shop) until(f *distgear.Future[string], is record.RunState) (rec record
 }
 
 func (s *shop) pay(f *distgear.Future[string]) {
-	if err := s.c.Here().SignalRun(s.t.Context(), f.ID(), "paid", nil); err != nil {
+	if err := s.c.Here().TellRun(s.t.Context(), f.ID(), distgear.Signal{Name: "paid"}); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -170,7 +170,7 @@ func TestAdopt_Refused(t *testing.T) {
 			if err := r.Do(ctx, &p); err != nil {
 				return "", err
 			}
-			return in, r.Signal(ctx, "paid", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 		}}
 		c := network.New(geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{check, reserve, pack, order} }})
 		n := c.Here()
@@ -191,7 +191,7 @@ func TestAdopt_Refused(t *testing.T) {
 		until("it waits for its payment", func(rec record.Run) bool { return rec.State == record.Waiting && len(rec.Waits) > 0 })
 
 		version.Store(1)
-		if err := n.SignalRun(ctx, f.ID(), "paid", nil); err != nil {
+		if err := n.TellRun(ctx, f.ID(), distgear.Signal{Name: "paid"}); err != nil {
 			t.Fatal(err)
 		}
 		until("it is parked", func(rec record.Run) bool { return rec.State == record.Parked })
@@ -251,7 +251,7 @@ func TestAdopt_WhileItIsTriedAgain(t *testing.T) {
 			if err := r.Do(ctx, &p); err != nil {
 				return "", err
 			}
-			return in, r.Signal(ctx, "paid", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 		}}
 		c := network.New(geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{check, reserve, order} }})
 		n := c.Here()
@@ -270,7 +270,7 @@ func TestAdopt_WhileItIsTriedAgain(t *testing.T) {
 		}
 		becomes(record.Waiting)
 		version.Store(1)
-		if err := n.SignalRun(ctx, f.ID(), "paid", nil); err != nil {
+		if err := n.TellRun(ctx, f.ID(), distgear.Signal{Name: "paid"}); err != nil {
 			t.Fatal(err)
 		}
 		becomes(record.Parked)

@@ -38,7 +38,7 @@ func TestDurable_WidePlan(t *testing.T) {
 		},
 	}
 	audit := &distgear.Event[int, int]{Name: "audit", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
-		return 0, r.Signal(ctx, "never", nil)
+		return 0, testkit.ReceiveSignal(ctx, r, "never", nil)
 	}}
 	bonus := &distgear.Event[int, int]{Name: "bonus", Durable: true, On: func(ctx context.Context, r *distgear.Run, customers int) (int, error) {
 		p := distgear.Plan{Rollback: true}

@@ -207,7 +207,7 @@ func TestFault06_RetryIsTheSameCommand(t *testing.T) {
 				t.Error("two at once")
 			}
 			defer live.Add(-1)
-			keys <- distgear.KeyOf(ctx)
+			keys <- distgear.IdempotencyKey(ctx)
 			if len(keys) == 1 {
 				<-ctx.Done()
 				return "", distgear.Clean(context.Cause(ctx))

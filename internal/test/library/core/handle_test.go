@@ -14,7 +14,7 @@ func TestStepKeyOf(t *testing.T) {
 	both(t, func(t *testing.T, w *world) {
 		for _, step := range []string{"a", "do"} { // only one suffix is cut off
 			w.do(step, func(ctx context.Context, _ distgear.NodeName) (string, error) {
-				key := distgear.StepKeyOf(ctx)
+				key := distgear.StepIdempotencyKey(ctx)
 				w.log("Do has " + key)
 				if step == "do" {
 					return "", errBoom
@@ -22,7 +22,7 @@ func TestStepKeyOf(t *testing.T) {
 				return key, nil
 			})
 			w.undo(step, func(ctx context.Context, _ distgear.Did[string, string]) error {
-				w.log("Undo has " + distgear.StepKeyOf(ctx))
+				w.log("Undo has " + distgear.StepIdempotencyKey(ctx))
 				return nil
 			})
 		}
@@ -50,7 +50,7 @@ func TestStepKeyOf(t *testing.T) {
 		if key, err := w.op.Call(t.Context(), w.Here(), w.on(1), "a"); key != "" || err != nil {
 			t.Errorf("a plain call has the key %q, %v", key, err)
 		}
-		if key := distgear.StepKeyOf(t.Context()); key != "" {
+		if key := distgear.StepIdempotencyKey(t.Context()); key != "" {
 			t.Errorf("outside of a handler the key is %q", key)
 		}
 	})

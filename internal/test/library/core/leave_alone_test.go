@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // TestTime_LeaveAlone: a process that is alone and leaves finishes the runs that it has begun, also while they sleep, and the steps that they come to then.
@@ -84,7 +85,7 @@ func TestTime_LeaveAloneGivesUp(t *testing.T) {
 	waits := &timed{Name: "waits", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 		switch in {
 		case 0:
-			return in, r.Signal(ctx, "never", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "never", nil)
 		case 1:
 			_, err := r.Approve(ctx, "never")
 			return in, err

@@ -84,7 +84,7 @@ func nodeOperations(n *distgear.Node) []operation {
 		{"Find", func(ctx context.Context) error { _, err := durable.Find(ctx, n, "x"); return err }},
 		{"Handle", func(context.Context) error { return n.Handle(&action{Name: "more", Do: same}) }},
 		{"Watch", func(ctx context.Context) error { return firstError(n.Watch(ctx)) }},
-		{"Runs", func(ctx context.Context) error { return firstError(n.Runs(ctx)) }},
+		{"Runs", func(ctx context.Context) error { return firstError(n.SearchRuns(ctx, record.Query{})) }},
 		{"FindRun", func(ctx context.Context) error { _, err := n.FindRun(ctx, "x"); return err }},
 		{"WatchRun", func(ctx context.Context) error { return firstError(n.WatchRun(ctx, "x")) }},
 		{"AdoptRun", func(ctx context.Context) error { return n.AdoptRun(ctx, "x") }},
@@ -92,7 +92,7 @@ func nodeOperations(n *distgear.Node) []operation {
 		{"CancelRun", func(ctx context.Context) error { return n.CancelRun(ctx, "x") }},
 		{"ForkRun", func(ctx context.Context) error { _, err := n.ForkRun(ctx, "x", "", nil); return err }},
 		{"ResolveUndo", func(ctx context.Context) error { return n.ResolveUndo(ctx, "x", "p/s", record.Skip, "test") }},
-		{"SignalRun", func(ctx context.Context) error { return n.SignalRun(ctx, "x", "s", 1) }},
+		{"TellRun", func(ctx context.Context) error { return n.TellRun(ctx, "x", distgear.Signal{Name: "s", Value: 1}) }},
 		{"TerminateRun", func(ctx context.Context) error { return n.TerminateRun(ctx, "x", "test") }},
 	}
 }

@@ -107,7 +107,7 @@ func (w *world) handlers(n *distgear.Node) []distgear.Handler {
 }
 
 func (w *world) action(kind string, n *distgear.Node) *action {
-	a := &action{Name: kind, Timeout: testkit.Patience, Queue: testkit.Patience, Do: func(ctx context.Context, in string) (string, error) {
+	a := &action{Name: kind, Timeout: testkit.Patience, QueueTimeout: testkit.Patience, Do: func(ctx context.Context, in string) (string, error) {
 		w.log("do " + in)
 		defer w.log("end " + in)
 		w.mu.Lock()

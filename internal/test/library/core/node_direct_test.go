@@ -7,10 +7,11 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
-func directConnections(n *distgear.Node) int64 { return n.Room().Links.Counters.Direct.Load() }
+func directConnections(n *distgear.Node) int64 { return nodeapi.Of(n).Links.Counters.Direct.Load() }
 
 // callOften makes far more calls to the first node than a direct connection needs to begin.
 func callOften(t *testing.T, w *world, from *distgear.Node) {
@@ -56,7 +57,7 @@ func TestDirect_NotPastAProxy(t *testing.T) {
 	defer w.Heal(w.Name(0))
 
 	// The action's own limits end the call. A short context could end before the command is sent.
-	brief := w.with(func(a *action) { a.Queue, a.Timeout = 100*time.Millisecond, 100*time.Millisecond })
+	brief := w.with(func(a *action) { a.QueueTimeout, a.Timeout = 100*time.Millisecond, 100*time.Millisecond })
 	if _, err := brief.Call(t.Context(), w.Here(), distgear.On(w.Name(0)), "x"); !errors.Is(err, distgear.ErrUnknown) {
 		t.Fatalf("a call to a node that is cut off: %v", err)
 	}

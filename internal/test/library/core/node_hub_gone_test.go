@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/record"
 )
 
 // hubGone is how long the hub is away; make soak says longer.
@@ -85,7 +86,7 @@ func TestHubGone(t *testing.T) {
 	}
 	hub := start()
 	b := &book{ran: map[string]int{}, told: map[string]distgear.Outcome{}}
-	echo := &action{Name: "echo", Timeout: time.Second, Queue: time.Second, Do: func(_ context.Context, in string) (string, error) {
+	echo := &action{Name: "echo", Timeout: time.Second, QueueTimeout: time.Second, Do: func(_ context.Context, in string) (string, error) {
 		b.run(in)
 		return in, nil
 	}, Undo: func(context.Context, did) error { return nil }}
@@ -179,7 +180,7 @@ func TestHubGone(t *testing.T) {
 	}
 	before := b.count(distgear.OK)
 	testkit.Eventually(t, "calls work again", func() bool { return b.count(distgear.OK) > before+300 })
-	patient := &action{Name: echo.Name, Timeout: testkit.Patience, Queue: testkit.Patience}
+	patient := &action{Name: echo.Name, Timeout: testkit.Patience, QueueTimeout: testkit.Patience}
 	for _, from := range names { // each pair
 		for _, to := range names {
 			in := fmt.Sprintf("afterwards %s %s", from, to)
@@ -196,7 +197,7 @@ func TestHubGone(t *testing.T) {
 	b.audit(t)
 	testkit.Eventually(t, "no run is left", func() bool {
 		left := 0
-		for r, err := range nodes["a"].Runs(t.Context()) {
+		for r, err := range nodes["a"].SearchRuns(t.Context(), record.Query{}) {
 			if err != nil || !r.State.Final() {
 				left++
 			}
@@ -222,7 +223,7 @@ func TestHubGone_CallsEndWithTheirContext(t *testing.T) {
 				from := w.Node(w.Name(0))
 				w.plan("remote", func(ctx context.Context, r *distgear.Run) (string, error) {
 					var p plan
-					w.with(func(a *action) { a.Queue, a.Timeout = time.Second, time.Second }).Step(&p, w.on(1), "step")
+					w.with(func(a *action) { a.QueueTimeout, a.Timeout = time.Second, time.Second }).Step(&p, w.on(1), "step")
 					return "", r.Do(ctx, &p)
 				})
 				if err := remove(w); err != nil {

@@ -339,7 +339,7 @@ func TestRuns(t *testing.T) {
 			ids = append(ids, f.ID())
 		}
 		var got []record.RunID
-		for r, err := range w.Here().Runs(t.Context()) {
+		for r, err := range w.Here().SearchRuns(t.Context(), record.Query{}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -452,7 +452,7 @@ func TestHubComesBack(t *testing.T) {
 		defer cancel()
 		const addr = "127.0.0.1:4222"
 		echo := func(n *distgear.Node) *action {
-			return &action{Name: "echo", Timeout: time.Second, Queue: time.Second, Do: func(_ context.Context, in string) (string, error) { return in, nil }}
+			return &action{Name: "echo", Timeout: time.Second, QueueTimeout: time.Second, Do: func(_ context.Context, in string) (string, error) { return in, nil }}
 		}
 		hub := network.Join(distgear.Config{Name: "hub", Serve: addr, TTL: testcluster.ShortTTL})
 		a, b := network.Join(distgear.Config{Name: "a", Hub: "nats://" + addr}), network.Join(distgear.Config{Name: "b", Hub: "nats://" + addr})

@@ -44,7 +44,7 @@ func TestRuns_Pages(t *testing.T) {
 		raise("last")
 		seen := map[record.RunID]bool{}
 		var before record.Run
-		for r, err := range n.Runs(t.Context()) {
+		for r, err := range n.SearchRuns(t.Context(), record.Query{}) {
 			switch {
 			case err != nil:
 				t.Fatal(err)
@@ -89,7 +89,7 @@ func TestRuns_ListedWhenUndoneByTheirParent(t *testing.T) {
 		}
 
 		listed := 0
-		for rec, err := range n.Runs(ctx) {
+		for rec, err := range n.SearchRuns(ctx, record.Query{}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -144,7 +144,7 @@ func TestRuns_SlowLedger(t *testing.T) {
 			}
 		})
 		wg.Go(func() {
-			for r, err := range n.Runs(t.Context()) {
+			for r, err := range n.SearchRuns(t.Context(), record.Query{}) {
 				if err == nil && r.ID == f.ID() {
 					return
 				}

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -75,7 +76,7 @@ func TestSilence_IsNoAnswer(t *testing.T) {
 			})
 		}
 		listRuns := func(n *distgear.Node, want record.RunID) error {
-			runs, err := untilError(n.Runs(ctx))
+			runs, err := untilError(n.SearchRuns(ctx, record.Query{}))
 			if len(runs) != 1 || runs[0].ID != want {
 				t.Errorf("%s lists %v, want only %s", n.Name(), runs, want)
 			}
@@ -138,7 +139,7 @@ func TestRuns_PagesOfANode(t *testing.T) {
 	}
 	begun.Wait()
 
-	runs, err := untilError(c.Here().Runs(t.Context()))
+	runs, err := untilError(c.Here().SearchRuns(t.Context(), record.Query{}))
 	seen := map[record.RunID]bool{}
 	for i, r := range runs {
 		seen[r.ID] = true
@@ -156,7 +157,7 @@ func TestRuns_NodeWithoutPages(t *testing.T) {
 	t.Parallel()
 	event := &distgear.Event[int, int]{Name: "e", On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
 	c := testcluster.New(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }})
-	c.Node(c.Name(0)).Room().SetRawHandler("_page", func(in *transport.Inbound) {
+	nodeapi.Of(c.Node(c.Name(0))).SetRawHandler("_page", func(in *transport.Inbound) {
 		in.Reply(fault.NeverRan(fmt.Errorf("%w: it does not handle %q", distgear.ErrNoNode, in.Kind), 0))
 	})
 
@@ -165,7 +166,7 @@ func TestRuns_NodeWithoutPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-f.Done()
-	if runs, err := untilError(c.Here().Runs(t.Context())); err != nil || len(runs) != 1 || runs[0].ID != f.ID() {
+	if runs, err := untilError(c.Here().SearchRuns(t.Context(), record.Query{})); err != nil || len(runs) != 1 || runs[0].ID != f.ID() {
 		t.Fatal(runs, err)
 	}
 }

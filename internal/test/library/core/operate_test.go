@@ -185,7 +185,7 @@ func TestRuns_ListedWhenTheirNodeHasLeft(t *testing.T) {
 	t.Parallel()
 	o := newOrder(func(ctx context.Context, o *order, r *distgear.Run, in int) (int, error) {
 		if in == 1 {
-			return 0, r.Signal(ctx, "never", nil)
+			return 0, testkit.ReceiveSignal(ctx, r, "never", nil)
 		}
 		return payAndShip(ctx, o, r, in)
 	})
@@ -217,7 +217,7 @@ func TestRuns_ListedWhenTheirNodeHasLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := map[record.RunID]record.RunState{}
-	for rec, err := range w.Here().Runs(ctx) {
+	for rec, err := range w.Here().SearchRuns(ctx, record.Query{}) {
 		if err != nil {
 			t.Fatal(err)
 		}

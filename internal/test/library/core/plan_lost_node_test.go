@@ -30,7 +30,7 @@ func TestPlan_S03_QueueTimeout(t *testing.T) {
 	w := processes(t, 1)
 	p := w.Process(w.Name(0))
 	p.Pause()
-	brief := w.with(func(a *action) { a.Queue, a.Timeout = 10*time.Millisecond, 10*time.Millisecond })
+	brief := w.with(func(a *action) { a.QueueTimeout, a.Timeout = 10*time.Millisecond, 10*time.Millisecond })
 	if _, err := brief.Call(t.Context(), w.Here(), w.on(0), "ok too-late"); !errors.Is(err, distgear.ErrUnknown) {
 		t.Errorf("from a frozen worker: %v", err)
 	}

@@ -298,7 +298,7 @@ func TestPlan_S12_Late(t *testing.T) {
 				if r.Node().Name() == w.Name(0) {
 					to = w.on(1) // a command to the own node is never lost
 				}
-				w.with(func(a *action) { a.Timeout, a.Queue = 10*time.Millisecond, 500*time.Millisecond }).Step(&p, to, "slow").Named("slow")
+				w.with(func(a *action) { a.Timeout, a.QueueTimeout = 10*time.Millisecond, 500*time.Millisecond }).Step(&p, to, "slow").Named("slow")
 				*err = r.Do(ctx, &p)
 				return "", *err
 			})

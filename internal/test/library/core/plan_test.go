@@ -148,7 +148,7 @@ func TestPlan_S04_Retry(t *testing.T) {
 				w.do("a", func(ctx context.Context, _ cluster.NodeName) (string, error) {
 					mu.Lock()
 					defer mu.Unlock()
-					keys, times = append(keys, distgear.KeyOf(ctx)), append(times, time.Now())
+					keys, times = append(keys, distgear.IdempotencyKey(ctx)), append(times, time.Now())
 					if len(keys) <= c.fails {
 						return "", c.err
 					}
@@ -320,20 +320,20 @@ func TestPlan_S07_Did(t *testing.T) {
 		w.do("a", func(ctx context.Context, _ cluster.NodeName) (string, error) {
 			mu.Lock()
 			defer mu.Unlock()
-			keys["a"] = distgear.KeyOf(ctx)
+			keys["a"] = distgear.IdempotencyKey(ctx)
 			return "result", nil
 		})
 		w.do("b", func(ctx context.Context, _ cluster.NodeName) (string, error) {
 			mu.Lock()
 			defer mu.Unlock()
-			keys["b"] = distgear.KeyOf(ctx)
+			keys["b"] = distgear.IdempotencyKey(ctx)
 			return "half done", errBoom
 		})
 		for _, s := range []string{"a", "b"} {
 			w.undo(s, func(ctx context.Context, d did) error {
 				mu.Lock()
 				defer mu.Unlock()
-				if k := distgear.KeyOf(ctx); k != d.Key {
+				if k := distgear.IdempotencyKey(ctx); k != d.Key {
 					t.Errorf("KeyOf says %q, Did %q", k, d.Key)
 				}
 				got[s] = d

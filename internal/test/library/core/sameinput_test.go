@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
 
@@ -59,7 +60,7 @@ func TestRaise_SameInput(t *testing.T) {
 func TestRaise_SameInput_Large(t *testing.T) {
 	e := &distgear.Event[json.RawMessage, string]{Name: "large", Durable: true,
 		On: func(ctx context.Context, r *distgear.Run, _ json.RawMessage) (out string, err error) {
-			err = r.Signal(ctx, "result", &out)
+			err = testkit.ReceiveSignal(ctx, r, "result", &out)
 			return out, err
 		}}
 	nodes := geartest.Nodes{Count: 1,
@@ -85,7 +86,7 @@ func TestRaise_SameInput_Large(t *testing.T) {
 			raise(swapped, nil)
 			raise(other, distgear.ErrConflict)
 
-			if err := n.SignalRun(t.Context(), f.ID(), "result", strings.Repeat("y", c.result)); err != nil {
+			if err := n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "result", Value: strings.Repeat("y", c.result)}); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := f.Wait(t.Context()); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -54,7 +55,7 @@ func TestTime_AnyDuration_Waits(t *testing.T) {
 		"deadline": func(ctx context.Context, r *distgear.Run, d time.Duration) error {
 			ctx, cancel := context.WithTimeout(ctx, d)
 			defer cancel()
-			if err := r.Signal(ctx, "never", nil); !errors.Is(err, context.DeadlineExceeded) {
+			if err := testkit.ReceiveSignal(ctx, r, "never", nil); !errors.Is(err, context.DeadlineExceeded) {
 				return err
 			}
 			return nil

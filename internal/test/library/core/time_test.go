@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
@@ -97,7 +98,7 @@ func TestTime_Retries(t *testing.T) {
 func TestTime_Timeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &timed{Name: "ask", Durable: true, Timeout: 2 * time.Hour, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
-			return in, r.Signal(ctx, "answer", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "answer", nil)
 		}}
 		began := time.Now()
 		n := bubbled(t, e)
@@ -115,7 +116,7 @@ func TestTime_Timeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour)
-		if err := n.SignalRun(t.Context(), f.ID(), "answer", nil); err != nil {
+		if err := n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "answer"}); err != nil {
 			t.Error(err)
 		}
 		if _, err := f.Wait(t.Context()); err != nil {
@@ -136,7 +137,7 @@ func TestTime_Schedule(t *testing.T) {
 			return in, nil
 		}}
 		n := bubbled(t, e)
-		if err := schedule.Every(t.Context(), n, "backup", "30 2 * * *", e, 1); err != nil {
+		if err := schedule.EveryWith(t.Context(), n, "backup", "30 2 * * *", e, 1, schedule.Config{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(3 * day)
@@ -203,7 +204,7 @@ func TestTime_LeaveWithSchedule(t *testing.T) {
 			return 0, nil
 		}}
 		n := bubbled(t, slow)
-		if err := schedule.Every(t.Context(), n, "slow", "@every 1s", slow, 0); err != nil {
+		if err := schedule.EveryWith(t.Context(), n, "slow", "@every 1s", slow, 0, schedule.Config{}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2500 * time.Millisecond)
@@ -217,7 +218,7 @@ func TestTime_LeaveWithSchedule(t *testing.T) {
 		if took := time.Since(left); took > 1500*time.Millisecond || began.Load() != 2 || ended.Load() != 2 {
 			t.Errorf("after %v: %d runs have begun, %d ended", took, began.Load(), ended.Load())
 		}
-		if err := schedule.Every(ctx, n, "late", "@every 1s", slow, 0); !errors.Is(err, distgear.ErrLeft) {
+		if err := schedule.EveryWith(ctx, n, "late", "@every 1s", slow, 0, schedule.Config{}); !errors.Is(err, distgear.ErrLeft) {
 			t.Errorf("a schedule after that: %v", err)
 		}
 	})
@@ -234,7 +235,7 @@ func TestTime_DeadlineFromNow(t *testing.T) {
 				if err := r.Sleep(ctx, sleep); err != nil {
 					return 0, err
 				}
-				if err := r.Signal(limited, "answer", nil); !errors.Is(err, context.DeadlineExceeded) {
+				if err := testkit.ReceiveSignal(limited, r, "answer", nil); !errors.Is(err, context.DeadlineExceeded) {
 					return 0, err
 				}
 				return 0, nil

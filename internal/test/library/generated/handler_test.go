@@ -204,7 +204,7 @@ func (x *interpreter) ask(ctx context.Context, o *op, sum int, a *answer) (v val
 	case opRand:
 		v.Amount = r.Rand().IntN(1_000_000)
 	case opSignal:
-		return signal.decode(func(into any) error { return r.Signal(ctx, o.label, into) })
+		return signal.decode(func(into any) error { return testkit.ReceiveSignal(ctx, r, o.label, into) })
 	case opReceive:
 		m, err := r.Receive(ctx, o.label)
 		if err != nil {

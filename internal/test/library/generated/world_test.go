@@ -250,7 +250,7 @@ func (b *build) undo(ctx context.Context, action string, d distgear.Did[value, v
 
 // effectOf returns the effect that has the key of ctx, and adds it if it is new. It is called with mu held.
 func (b *build) effectOf(ctx context.Context, action string, in value) *effect {
-	key := distgear.StepKeyOf(ctx)
+	key := distgear.StepIdempotencyKey(ctx)
 	for _, e := range b.effects {
 		if e.key == key {
 			return e

@@ -180,7 +180,7 @@ func TestActionLimits_ALostNodeStopsBeforeItsPlaceIsGivenAway(t *testing.T) {
 func TestActionLimits_QueueAndContextEndTheWait(t *testing.T) {
 	everyBubble(t, func(t *testing.T, w *world) {
 		var m meter
-		impatient := &action{Name: "charge", Queue: 5 * time.Second}
+		impatient := &action{Name: "charge", QueueTimeout: 5 * time.Second}
 		w.handle(&action{Name: "charge", Limits: distgear.Limits{Rate: 0.01}, Do: m.work(0)},
 			&event{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 				var p distgear.Plan

@@ -86,14 +86,14 @@ func TestActionLimits_StepsThatWaitNoMoreLeaveTheLine(t *testing.T) {
 		charge := &action{Name: "charge", Limits: distgear.Limits{Concurrency: 1}, Timeout: time.Hour, Do: m.work(10 * time.Second)}
 		w.handle(charge, &event{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 			var p distgear.Plan
-			(&action{Name: "charge", Queue: 5 * time.Second, Timeout: time.Hour}).Step(&p, distgear.Any(), in)
+			(&action{Name: "charge", QueueTimeout: 5 * time.Second, Timeout: time.Hour}).Step(&p, distgear.Any(), in)
 			_ = r.Do(ctx, &p) // all but the first give up
 			return "", r.Sleep(ctx, 30*time.Second)
 		}})
 		all := w.raiseMany("job", "r", 6)
 
 		time.Sleep(11 * time.Second)
-		_, err := (&action{Name: "charge", Queue: time.Second}).Call(t.Context(), w.front, distgear.Any(), "call")
+		_, err := (&action{Name: "charge", QueueTimeout: time.Second}).Call(t.Context(), w.front, distgear.Any(), "call")
 		must.OK(t, err)
 		w.await(all...)
 	})

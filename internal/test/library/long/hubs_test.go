@@ -34,7 +34,7 @@ func TestLong_ThreeHubs(t *testing.T) {
 				return nil, errors.Join(distgear.Progress(ctx, 42), errDown)
 			}
 
-			if _, again := seen.LoadOrStore(distgear.KeyOf(ctx), true); !again {
+			if _, again := seen.LoadOrStore(distgear.IdempotencyKey(ctx), true); !again {
 				resumed <- struct{}{}
 				<-goOn
 				return nil, errDown

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -143,7 +144,7 @@ func TestLarge_DepositedResultReplayAndFork(t *testing.T) {
 // storedBytes returns the size of the chosen objects in the hub's store.
 func storedBytes(t *testing.T, n *distgear.Node, chosen func(name string) bool) (size uint64) {
 	t.Helper()
-	all, err := n.Room().Ledger.ValueStore().List(t.Context())
+	all, err := nodeapi.Of(n).Ledger.ValueStore().List(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -70,7 +72,7 @@ func TestLarge_OlderNodeGetsNoReference(t *testing.T) {
 		}
 
 		size, _ := codec.Append(nil, 1<<20) // a number can be encoded
-		to := worker.Room().Links.ID()
+		to := nodeapi.Of(worker).Links.ID()
 		waiter, ref, err := older.Ask(to, &wire.Command{Kind: "fill", Key: "run/plan/fill/do", Input: size}, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -105,7 +107,7 @@ func TestOlderNode_WhatItParksGoesOn(t *testing.T) {
 				ctx := t.Context()
 				job := &unreadable{Event: &distgear.Event[int, int]{Name: "job", Durable: true, On: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
 					r.Now() // a run without a journal would fail instead
-					return in, r.Signal(ctx, "go", new(int))
+					return in, testkit.ReceiveSignal(ctx, r, "go", new(int))
 				}}}
 				n := w.join("newer", job)
 				if _, err := job.Raise(ctx, n, 7, distgear.ID("it")); err != nil {
@@ -125,7 +127,7 @@ func TestOlderNode_WhatItParksGoesOn(t *testing.T) {
 					job.times.Store(1)
 					older.Close()
 				}
-				if err := n.SignalRun(ctx, "it", "go", 8); err != nil {
+				if err := n.TellRun(ctx, "it", distgear.Signal{Name: "go", Value: 8}); err != nil {
 					t.Fatal(err)
 				}
 				wantAfter(time.Second, record.Parked)

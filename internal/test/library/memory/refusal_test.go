@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/hub/hubapi"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
@@ -40,7 +41,7 @@ func startPressedHub(t *testing.T) *pressedHub {
 	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", TTL: testkit.TTL, Logger: quiet})
 	must.OK(t, err)
 	t.Cleanup(h.Close)
-	conn, err := broker.Dial(t.Context(), broker.ConnConfig{Server: h.Server(), Logger: quiet})
+	conn, err := broker.Dial(t.Context(), broker.ConnConfig{Server: hubapi.Of(h).Server(), Logger: quiet})
 	must.OK(t, err)
 	t.Cleanup(conn.Close)
 
@@ -97,7 +98,9 @@ func growths(n *distgear.Node) map[string]func(context.Context) error {
 		"large task": func(ctx context.Context) error { return errorOf(executor.Submit(ctx, tasks, echo, large)) },
 		"run":        func(ctx context.Context) error { return errorOf(note.Raise(ctx, n, "")) },
 		"large run":  func(ctx context.Context) error { return errorOf(note.Raise(ctx, n, large)) },
-		"schedule":   func(ctx context.Context) error { return schedule.Every(ctx, n, "daily", "@daily", note, "") },
+		"schedule": func(ctx context.Context) error {
+			return schedule.EveryWith(ctx, n, "daily", "@daily", note, "", schedule.Config{})
+		},
 		"schedule of tasks": func(ctx context.Context) error {
 			return executor.Every(ctx, tasks, "daily", "@daily", echo, "")
 		},
@@ -154,7 +157,7 @@ func TestRefusal_SparesAcceptedWork(t *testing.T) {
 		return grow.Run(ctx, r, distgear.Any(), in)
 	}}
 	order := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
-		if err := r.Signal(ctx, "paid", &in); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "paid", &in); err != nil {
 			return "", err
 		}
 		return child.Run(ctx, r, distgear.Any(), in)
@@ -163,7 +166,9 @@ func TestRefusal_SparesAcceptedWork(t *testing.T) {
 
 	accepted := must.Raise(t, p.node, order, "", distgear.ID("order"))
 	p.press(proto.MemoryShort)
-	testkit.Eventually(t, "the run takes its signal", func() bool { return p.node.SignalRun(t.Context(), "order", "paid", "") == nil })
+	testkit.Eventually(t, "the run takes its signal", func() bool {
+		return p.node.TellRun(t.Context(), "order", distgear.Signal{Name: "paid", Value: ""}) == nil
+	})
 	must.Equal(t, "result", must.Result(t, accepted), "done")
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/lifecycle"
@@ -140,7 +141,7 @@ func useEverything(t *testing.T, b *bed, keys string) *aviary {
 	s.useDeposits()
 
 	// A node without keys asks the others for all their records.
-	for rec, err := range b.hub.Runs(s.ctx) {
+	for rec, err := range b.hub.SearchRuns(s.ctx, record.Query{}) {
 		must.OK(t, err)
 		must.FindRun(t, b.hub, rec.ID)
 	}
@@ -219,7 +220,7 @@ func (s *scene) useTalk() {
 		must.OK(t, r.SetStatus(s.canary("status")))
 		if r.Round() > 0 {
 			var v string
-			err := r.Signal(ctx, "end", &v)
+			err := testkit.ReceiveSignal(ctx, r, "end", &v)
 			return in + v, err
 		}
 
@@ -262,7 +263,7 @@ func (s *scene) useTalk() {
 	must.OK(t, s.client.CheckInput(s.ctx, "talk", json.RawMessage(`"`+s.canary("checked input")+`"`), true))
 	must.OK(t, s.client.CheckSignal(s.ctx, "talk", "ask", json.RawMessage(`"`+s.canary("checked signal")+`"`), true))
 	must.OK(t, s.client.TellRun(s.ctx, "talk", distgear.Signal{Name: "never", Value: s.canary("untaken"), ID: "1"}))
-	must.OK(t, s.client.SignalRun(s.ctx, "talk", "end", s.canary("signal")))
+	must.OK(t, s.client.TellRun(s.ctx, "talk", distgear.Signal{Name: "end", Value: s.canary("signal")}))
 	must.Equal(t, "result", must.Result(t, f), s.canary("next input")+s.canary("signal"))
 	wantIn(t, "untaken", must.FindRun(t, s.client, "talk").Untaken[0].Value, s.canary("untaken"))
 }
@@ -327,7 +328,7 @@ func (s *scene) useOthers() {
 	must.Equal(t, "result", must.Result(t, raise(t, s.client, quick, "quick", s.canary("quick"))), s.canary("quick"))
 	wantIn(t, "record", must.FindRun(t, s.client, "quick").Result, s.canary("quick"))
 
-	must.OK(t, schedule.Every(s.ctx, s.client, "yearly", "@yearly", kept, s.canary("schedule")))
+	must.OK(t, schedule.EveryWith(s.ctx, s.client, "yearly", "@yearly", kept, s.canary("schedule"), schedule.Config{}))
 	info, err := schedule.Find(s.ctx, s.client, "yearly")
 	must.OK(t, err)
 	wantIn(t, "input of the schedule", info.Input, s.canary("schedule"))
@@ -431,7 +432,7 @@ func (s *scene) useDeposits() {
 	e := &event{Name: "deposits", Durable: true, On: func(ctx context.Context, r *run, _ string) (string, error) { return step(ctx, r, slow, "") }}
 
 	keys := ""
-	if s.client.Room().Keys != nil {
+	if nodeapi.Of(s.client).Keys != nil {
 		keys = oldKey
 	}
 	owner, worker := s.b.join("first-owner", keys, e), s.b.join("slow-worker", keys, slow)

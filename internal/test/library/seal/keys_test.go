@@ -31,18 +31,18 @@ func newWaiter(calls *atomic.Int32) *event {
 		_ = r.SetStatus(in[:min(len(in), 100)])
 
 		var first, second string
-		if err := r.Signal(ctx, "go", &first); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", &first); err != nil {
 			return "", err
 		}
-		err := r.Signal(ctx, "more", &second)
+		err := testkit.ReceiveSignal(ctx, r, "more", &second)
 		return in + first + second, err
 	}}
 }
 
 func finish(t *testing.T, n *distgear.Node, e *event, id record.RunID) string {
 	t.Helper()
-	must.OK(t, n.SignalRun(t.Context(), id, "more", "?"))
-	_ = n.SignalRun(t.Context(), id, "go", "!") // a run that has had this signal may end first
+	must.OK(t, n.TellRun(t.Context(), id, distgear.Signal{Name: "more", Value: "?"}))
+	_ = n.TellRun(t.Context(), id, distgear.Signal{Name: "go", Value: "!"}) // a run that has had this signal may end first
 
 	f, err := e.Find(t.Context(), n, id)
 	must.OK(t, err)
@@ -60,7 +60,7 @@ func TestSeal_RotationWhileRunsWait(t *testing.T) {
 			if r.Round() == 0 {
 				return "", r.Continue("later")
 			}
-			return "", r.Signal(ctx, "never", new(string))
+			return "", testkit.ReceiveSignal(ctx, r, "never", new(string))
 		}}
 		path, replace := keyFile(t, oldKey)
 		n := b.join("n", path, waiter, parent, forever)
@@ -77,7 +77,7 @@ func TestSeal_RotationWhileRunsWait(t *testing.T) {
 			must.Fail(t, err, distgear.ErrConflict)
 		}
 		raiseAll(n)
-		must.OK(t, n.SignalRun(t.Context(), "small", "more", "pending"))
+		must.OK(t, n.TellRun(t.Context(), "small", distgear.Signal{Name: "more", Value: "pending"}))
 
 		replace(oldKey, newKey)
 		replace(newKey, oldKey)
@@ -130,10 +130,10 @@ func TestSeal_SwitchOnWithPlainRuns(t *testing.T) {
 		// The node without a key is still there, and gets nothing that is sealed.
 		replace(oldKey)
 		raise(t, n, waiter, "plain", "a")
-		must.OK(t, n.SignalRun(t.Context(), "plain", "go", "canary-signal"))
+		must.OK(t, n.TellRun(t.Context(), "plain", distgear.Signal{Name: "go", Value: "canary-signal"}))
 		settle()
 		must.Equal(t, "use of the key", useOf(t, n, idOf(oldKey)), "1 runs, 0 tasks, 0 schedules, 0 ended")
-		must.Fail(t, old.SignalRun(t.Context(), "plain", "more", "canary-refused"), distgear.ErrSealed)
+		must.Fail(t, old.TellRun(t.Context(), "plain", distgear.Signal{Name: "more", Value: "canary-refused"}), distgear.ErrSealed)
 		wantIn(t, "doctor", diagnosis(t, b.hub), "without a key: old")
 
 		must.Equal(t, "result", finish(t, n, waiter, "plain"), "acanary-signal?")
@@ -151,7 +151,7 @@ func TestSeal_SignalTakesTheRunFromAnOwnerWithoutTheKey(t *testing.T) {
 		synctest.Wait()
 		must.Equal(t, "owner", must.FindRun(t, old, "r").Node, "old")
 
-		must.OK(t, client.SignalRun(t.Context(), "r", "go", "canary-signal"))
+		must.OK(t, client.TellRun(t.Context(), "r", distgear.Signal{Name: "go", Value: "canary-signal"}))
 		settle()
 		must.Equal(t, "state", must.FindRun(t, client, "r").State, record.Waiting)
 
@@ -270,7 +270,7 @@ func TestSeal_NodeWithoutKeysOperates(t *testing.T) {
 		_, resealed := b.hub.ResealRuns(ctx)
 		for _, err := range []error{
 			raised, submitted, resealed, raiseIn(ctx, b.hub, waiter, "tx", secret),
-			b.hub.SignalRun(ctx, "ends", "go", secret), b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "go", Value: secret, ID: "1"}),
+			b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "go", Value: secret}), b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "go", Value: secret, ID: "1"}),
 			b.hub.CheckInput(ctx, "waiter", json.RawMessage(`"`+secret+`"`), false), b.hub.CheckSignal(ctx, "ends", "go", json.RawMessage(`"`+secret+`"`), false),
 		} {
 			must.Fail(t, err, distgear.ErrSealed)
@@ -278,8 +278,8 @@ func TestSeal_NodeWithoutKeysOperates(t *testing.T) {
 		}
 
 		must.OK(t, b.hub.CancelRun(ctx, "cancelled"))
-		must.OK(t, b.hub.SignalRun(ctx, "ends", "go", nil))
-		must.OK(t, b.hub.SignalRun(ctx, "ends", "more", nil))
+		must.OK(t, b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "go"}))
+		must.OK(t, b.hub.TellRun(ctx, "ends", distgear.Signal{Name: "more"}))
 		must.Equal(t, "state", must.FindRun(t, b.hub, "stuck").State, record.Stuck)
 		must.OK(t, b.hub.ResolveUndo(ctx, "stuck", "one", record.Skip, "by hand"))
 		settle()
@@ -299,7 +299,7 @@ func TestSeal_NodeWithoutKeysOperates(t *testing.T) {
 		raise(t, n, waiter, "orphan", "")
 		b.leave(n)
 		settle()
-		must.Fail(t, b.hub.SignalRun(ctx, "orphan", "go", "plain"), distgear.ErrSealed)
+		must.Fail(t, b.hub.TellRun(ctx, "orphan", distgear.Signal{Name: "go", Value: "plain"}), distgear.ErrSealed)
 	})
 }
 
@@ -311,7 +311,7 @@ func TestSeal_SwitchOffKeepsSealedRunsSealed(t *testing.T) {
 		raise(t, n, waiter, "sealed", "canary-input")
 
 		replace("none", oldKey)
-		must.OK(t, n.SignalRun(t.Context(), "sealed", "go", "canary-signal"))
+		must.OK(t, n.TellRun(t.Context(), "sealed", distgear.Signal{Name: "go", Value: "canary-signal"}))
 		must.Equal(t, "result", finish(t, n, waiter, "sealed"), "canary-inputcanary-signal?")
 		b.wantSecret("canary-")
 
@@ -331,7 +331,7 @@ func TestSeal_SignalRaisesAnEndedRunUnderAnotherKey(t *testing.T) {
 
 		n = b.join("new", newKey, waiter)
 		f := raise(t, n, waiter, "r", "b", distgear.Signal{Name: "go", Value: "1"})
-		must.OK(t, n.SignalRun(t.Context(), "r", "more", "2"))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "more", Value: "2"}))
 		must.Equal(t, "result", must.Result(t, f), "b12")
 	})
 }
@@ -360,7 +360,7 @@ func TestSeal_LimitsStay(t *testing.T) {
 
 		echo := &action{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
 		e := &event{Name: "e", Durable: true, On: func(ctx context.Context, r *run, _ string) (string, error) {
-			if err := errors.Join(r.SetStatus(of(16<<10)), r.Signal(ctx, "go", new(string))); err != nil {
+			if err := errors.Join(r.SetStatus(of(16<<10)), testkit.ReceiveSignal(ctx, r, "go", new(string))); err != nil {
 				return "", err
 			}
 			return step(ctx, r, echo, largest)
@@ -374,7 +374,7 @@ func TestSeal_LimitsStay(t *testing.T) {
 
 		f := raise(t, n, e, "r", of(distgear.MaxPayload), distgear.Delay(time.Minute))
 		for range 12 { // 3 MiB with their names
-			must.OK(t, n.SignalRun(t.Context(), "r", "go", of(256<<10-2)))
+			must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "go", Value: of(256<<10 - 2)}))
 		}
 		must.Equal(t, "run", len(must.Result(t, f)), len(largest))
 
@@ -424,7 +424,7 @@ func TestSeal_WorkInTransactions(t *testing.T) {
 		ex := executor.Config{Durable: true}.New(n, "x")
 		work(t, ex, echo)
 
-		table := &rowSink{node: n.Room()}
+		table := &rowSink{node: nodeapi.Of(n)}
 		_, raised := waiter.RaiseIn(ctx, table, "canary-input", distgear.ID("r"), distgear.Signal{Name: "go", Value: "canary-signal"})
 		_, submitted := executor.SubmitIn(ctx, table, ex, echo, "canary-task")
 		must.OK(t, errors.Join(raised, submitted))
@@ -458,7 +458,7 @@ func TestSeal_DirectConnection(t *testing.T) {
 	}
 	testkit.Eventually(t, "the nodes are connected directly", func() bool {
 		callMany()
-		return n.Room().Links.Counters.Direct.Load() > 0
+		return nodeapi.Of(n).Links.Counters.Direct.Load() > 0
 	})
 	callMany()
 }

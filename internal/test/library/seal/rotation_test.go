@@ -32,7 +32,7 @@ func TestSeal_SignalWithAWrongKeyHarmsNoRun(t *testing.T) {
 
 		signal := distgear.Signal{Name: "go", Value: "wrong", ID: "1"}
 		_, raised := waiter.Raise(ctx, wrong, "b", distgear.ID("r"), signal)
-		for _, err := range []error{raised, wrong.SignalRun(ctx, "r", "go", "wrong"), wrong.TellRun(ctx, "r", signal)} {
+		for _, err := range []error{raised, wrong.TellRun(ctx, "r", distgear.Signal{Name: "go", Value: "wrong"}), wrong.TellRun(ctx, "r", signal)} {
 			must.Fail(t, err, distgear.ErrSealed)
 			wantIn(t, "error", err, idOf(oldKey))
 		}
@@ -40,7 +40,7 @@ func TestSeal_SignalWithAWrongKeyHarmsNoRun(t *testing.T) {
 		// A sender that has the run's key too uses that one, although the handler lacks its first.
 		early := b.join("early", newKey+","+oldKey)
 		f := raise(t, early, waiter, "r", "b", distgear.Signal{Name: "go", Value: "canary-1"})
-		must.OK(t, early.SignalRun(ctx, "r", "more", "canary-2"))
+		must.OK(t, early.TellRun(ctx, "r", distgear.Signal{Name: "more", Value: "canary-2"}))
 		must.Equal(t, "use of the other key", useOf(t, n, idOf(newKey)), unused)
 		must.Equal(t, "result", must.Result(t, f), "acanary-1canary-2")
 		b.wantSecret("canary-")
@@ -120,12 +120,12 @@ func TestSeal_ParkedRunKeepsItsReason(t *testing.T) {
 func TestSeal_RunThatAPendingSignalHasRaisedIsFoundAgain(t *testing.T) {
 	inBed(t, false, func(t *testing.T, b *bed) {
 		e := &event{Name: "e", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
-			return in, r.Signal(ctx, "end", nil)
+			return in, testkit.ReceiveSignal(ctx, r, "end", nil)
 		}}
 		n := b.join("n", oldKey, e)
 		raise(t, n, e, "r", "first")
 		raise(t, n, e, "r", "second", distgear.Signal{Name: "untaken"})
-		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
 		settle()
 		must.OK(t, raiseIn(t.Context(), n, e, "r", "second"))
 	})
@@ -148,7 +148,7 @@ func TestSeal_RollbackOfAWholeRunAfterARotation(t *testing.T) {
 				_, err = kid.Run(ctx, r, distgear.Any(), out)
 			}
 			if err == nil {
-				err = r.Signal(ctx, "go", nil)
+				err = testkit.ReceiveSignal(ctx, r, "go", nil)
 			}
 			if err == nil {
 				err = errors.New("canary-error")
@@ -164,7 +164,7 @@ func TestSeal_RollbackOfAWholeRunAfterARotation(t *testing.T) {
 		reseal(t, n)
 		must.Equal(t, "use of the old key", useOf(t, n, idOf(oldKey)), "0 runs, 0 tasks, 0 schedules, 1 ended")
 
-		must.OK(t, n.SignalRun(t.Context(), "trip", "go", nil))
+		must.OK(t, n.TellRun(t.Context(), "trip", distgear.Signal{Name: "go"}))
 		_, err := f.Wait(t.Context())
 		wantIn(t, "error", err, "canary-error")
 		must.Equal(t, "undos", len(undone), 2)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -29,11 +30,11 @@ func (m *meter) handlers(t *testing.T) (*event, []distgear.Handler) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		for other, key := range m.tried {
-			if (other == usage) != (key == distgear.KeyOf(ctx)) {
-				t.Errorf("%s has the key %s, and %s had %s", usage, distgear.KeyOf(ctx), other, key)
+			if (other == usage) != (key == distgear.IdempotencyKey(ctx)) {
+				t.Errorf("%s has the key %s, and %s had %s", usage, distgear.IdempotencyKey(ctx), other, key)
 			}
 		}
-		if m.tried[usage] = distgear.KeyOf(ctx); !m.up.Load() {
+		if m.tried[usage] = distgear.IdempotencyKey(ctx); !m.up.Load() {
 			return "", errors.New("the bank has not answered")
 		}
 		m.bills = append(m.bills, usage)
@@ -44,11 +45,11 @@ func (m *meter) handlers(t *testing.T) (*event, []distgear.Handler) {
 		return step(ctx, r, bill, usage)
 	}}
 	e := &event{Name: "meter", Durable: true, On: func(ctx context.Context, r *run, _ string) (usage string, _ error) {
-		if err := r.Signal(ctx, "usage", &usage); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "usage", &usage); err != nil {
 			return "", err
 		}
 		if usage == "hold" {
-			return "", r.Signal(ctx, "end", nil)
+			return "", testkit.ReceiveSignal(ctx, r, "end", nil)
 		}
 		return child(ctx, r, invoice, usage)
 	}}
@@ -94,7 +95,7 @@ func TestAFailedRunOutlivesTheNextUnderItsID(t *testing.T) {
 				settle()
 				if next == "hold" {
 					must.Equal(t, "a run that waits for its ID", must.FindRun(t, n, "m/@0").State, record.Failed)
-					must.OK(t, n.SignalRun(t.Context(), "m", "end", nil))
+					must.OK(t, n.TellRun(t.Context(), "m", distgear.Signal{Name: "end"}))
 					settle()
 				}
 

@@ -75,7 +75,7 @@ func greeter() *event {
 // waiter returns an event that ends with the signal "go", and then fails if its input says so.
 func waiter() *event {
 	return &event{Name: "inner", Durable: true, On: func(ctx context.Context, r *run, in string) (string, error) {
-		if err := r.Signal(ctx, "go", nil); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 			return "", err
 		}
 		if in == "fail" {
@@ -167,7 +167,7 @@ func TestSeal_ChildIsSealedBehindANodeWithoutTheKey(t *testing.T) {
 
 				replace(oldKey)
 				reseal(t, owner)
-				must.OK(t, owner.SignalRun(t.Context(), "r/1/inner/do", "go", nil))
+				must.OK(t, owner.TellRun(t.Context(), "r/1/inner/do", distgear.Signal{Name: "go"}))
 				wantIn(t, "outcome", outcome(t, f), want)
 			})
 		})
@@ -206,7 +206,7 @@ func TestSeal_SealedParentIgnoresOlderNodes(t *testing.T) {
 		settle()
 		must.Equal(t, "state", must.FindRun(t, n, "r").State, record.Waiting)
 
-		must.OK(t, n.SignalRun(t.Context(), "r/1/inner/do", "go", nil))
+		must.OK(t, n.TellRun(t.Context(), "r/1/inner/do", distgear.Signal{Name: "go"}))
 		must.Equal(t, "outcome", outcome(t, f), "hello ann")
 	})
 }
@@ -227,7 +227,7 @@ func TestSeal_UndoLeavesANodeWithoutTheKey(t *testing.T) {
 			if _, err := reserveAt("").Run(ctx, r, distgear.Any(), in); err != nil {
 				return "", err
 			}
-			return "", r.Signal(ctx, "never", nil)
+			return "", testkit.ReceiveSignal(ctx, r, "never", nil)
 		}}
 
 		b.join("without", "", reserveAt("without"))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	repairs "github.com/distgear/distgear/internal/node/repair"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
@@ -25,11 +26,11 @@ func TestDeleteTakesAChildThatIsRaisedMeanwhile(t *testing.T) {
 
 		// Ask is replaced first, because a raise reads it on another goroutine.
 		var ended <-chan struct{}
-		ask, endRun := n.Room().Ask, sync.OnceFunc(func() {
+		ask, endRun := nodeapi.Of(n).Ask, sync.OnceFunc(func() {
 			raise(t, n, cart, "c", 0, distgear.Signal{Name: "go"})
 			<-ended
 		})
-		n.Room().Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
+		nodeapi.Of(n).Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
 			if bytes.Contains(question, []byte(`"descendants":true`)) {
 				defer endRun()
 			}
@@ -59,7 +60,7 @@ func TestDeleteRefusesASearchFromBeforeARetry(t *testing.T) {
 		must.Equal(t, "retried", sum.Done, 1)
 		settle()
 
-		deleter, err := repairs.NewDeleter(t.Context(), n.Room(), n.Room().Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil), false)
+		deleter, err := repairs.NewDeleter(t.Context(), nodeapi.Of(n), nodeapi.Of(n).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil), false)
 		must.OK(t, err)
 		_, err = deleter.Delete(t.Context(), "o", before, nil)
 		must.Fail(t, err, repairs.ErrSearchIsOld)
@@ -91,11 +92,11 @@ func TestDeleteTakesTheChildOfARetryThatItDidNotSee(t *testing.T) {
 
 		// The deletion searches for descendants, reads the run, and waits for all nodes. The retry falls into that wait.
 		searched := make(chan struct{})
-		ask, holdDeletion := n.Room().Ask, sync.OnceFunc(func() {
+		ask, holdDeletion := nodeapi.Of(n).Ask, sync.OnceFunc(func() {
 			network.Cut("slow")
 			close(searched)
 		})
-		n.Room().Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
+		nodeapi.Of(n).Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
 			if bytes.Contains(question, []byte(`"descendants":true`)) {
 				defer holdDeletion()
 			}

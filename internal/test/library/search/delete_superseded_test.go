@@ -16,7 +16,7 @@ func cartOf(child *event) *event {
 	return &event{Name: "cart", Durable: true, On: func(ctx context.Context, r *run, in int) (int, error) {
 		p := distgear.Plan{Name: "p"}
 		child.Step(&p, distgear.Any(), 0)
-		if err := r.Signal(ctx, "go", nil); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 			return 0, err
 		}
 		if err := r.Do(ctx, &p); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -88,8 +89,8 @@ func TestEachRunIsRetriedOnceWhileTheWriterIsKilled(t *testing.T) {
 
 // editQueries lets edit see and change what a node asks its hub about the ledger.
 func editQueries(n *distgear.Node, edit func(q *ledger.Query)) {
-	ask := n.Room().Ask
-	n.Room().Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
+	ask := nodeapi.Of(n).Ask
+	nodeapi.Of(n).Ask = func(ctx context.Context, kind string, question []byte) ([]byte, error) {
 		var q ledger.Query
 		if kind == ledger.KindInspect && json.Unmarshal(question, &q) == nil {
 			edit(&q)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -20,7 +21,7 @@ import (
 // readPage returns a page of a list, as a gateway reads it, and the cursor of the next one.
 func readPage(ctx context.Context, n *distgear.Node, q record.Query, after string, limit int) (page []string, next string, err error) {
 	var last string
-	err = n.Room().ListRuns(ctx, q, after, func(rec record.Run, cursor func() string) bool {
+	err = nodeapi.Of(n).ListRuns(ctx, q, after, func(rec record.Run, cursor func() string) bool {
 		if len(page) == limit {
 			next = last
 			return false

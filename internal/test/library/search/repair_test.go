@@ -45,7 +45,7 @@ func (w *world) calls() string {
 func (w *world) call(ctx context.Context, name string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.log = append(w.log, distgear.KeyOf(ctx))
+	w.log = append(w.log, distgear.IdempotencyKey(ctx))
 	return w.failures[name]
 }
 
@@ -84,7 +84,7 @@ func TestRetryKeepsWhatIsDoneAndRenewsTheKeysOfWhatWasUndone(t *testing.T) {
 			if err := chain(ctx, r, "a", true, book); err != nil {
 				return 0, err
 			}
-			if err := r.Signal(ctx, "go", nil); err != nil {
+			if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 				return 0, err
 			}
 			return in, chain(ctx, r, "b", true, charge, mail, ship)
@@ -98,7 +98,7 @@ func TestRetryKeepsWhatIsDoneAndRenewsTheKeysOfWhatWasUndone(t *testing.T) {
 
 		w.fail(map[string]error{"ship": distgear.Clean(errDown)})
 		raise(t, n, order, "o", 7)
-		must.OK(t, n.SignalRun(ctx, "o", "go", nil))
+		must.OK(t, n.TellRun(ctx, "o", distgear.Signal{Name: "go"}))
 		testkit.Elapse(20 * time.Second) // the run's timeout must begin anew
 		must.Equal(t, "the first try", w.calls(), "o/a/book/do o/b/charge/do o/b/mail/do o/b/ship/do o/b/charge/undo")
 
@@ -232,7 +232,9 @@ func TestRepairsOfOpenRuns(t *testing.T) {
 		w := &world{failures: map[string]error{"ship": distgear.Clean(errDown), "undo charge": distgear.Permanent(errDown)}}
 		charge, ship := w.action("charge", true), w.action("ship", false)
 		var mended atomic.Bool
-		child := &event{Name: "child", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) { return 0, r.Signal(ctx, "never", nil) }}
+		child := &event{Name: "child", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
+			return 0, testkit.ReceiveSignal(ctx, r, "never", nil)
+		}}
 		order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *run, how int) (int, error) {
 			switch {
 			case how == 0:

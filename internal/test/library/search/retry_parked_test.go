@@ -36,7 +36,7 @@ func (s *shop) park(t *testing.T, start func(...distgear.Handler) *distgear.Node
 		if err := (*s.handler.Load())(ctx, r); err != nil {
 			return 0, err
 		}
-		return 0, r.Signal(ctx, "delivered", nil)
+		return 0, testkit.ReceiveSignal(ctx, r, "delivered", nil)
 	}}
 	s.handler.Store(&before)
 	n := start(order, s.charge, s.chargeCard, s.mail)

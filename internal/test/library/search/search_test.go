@@ -151,7 +151,7 @@ func TestLabelsOfHandlersChildrenForksAndSchedules(t *testing.T) {
 		settle()
 		must.Equal(t, "the fork", search(t, n, record.Query{Labels: labels{"by": "bob", "customer": "ann"}}), "fork fork/p/child/do")
 
-		must.OK(t, schedule.Every(ctx, n, "often", "* * * * *", order, 1))
+		must.OK(t, schedule.EveryWith(ctx, n, "often", "* * * * *", order, 1, schedule.Config{}))
 		raise(t, n, child, "often@1", 1)
 		_, err = schedule.Run(ctx, n, "often")
 		must.OK(t, err)

@@ -88,7 +88,7 @@ func newDeploy(t *testing.T, start testcluster.Starter, script string) *deploy {
 		case "saga":
 			return "", nil
 		case "wait":
-			return "", r.Signal(ctx, "go", nil)
+			return "", testkit.ReceiveSignal(ctx, r, "go", nil)
 		}
 		return "", errGivenUp
 	}
@@ -119,7 +119,7 @@ func (d *deploy) settle() { must.OK(d.t, work(d.t.Context(), time.Minute)) }
 // resume changes the handler, and ends the wait of the run.
 func (d *deploy) resume(script string) {
 	d.script.Store(script)
-	must.OK(d.t, d.n.SignalRun(d.t.Context(), "r", "go", nil))
+	must.OK(d.t, d.n.TellRun(d.t.Context(), "r", distgear.Signal{Name: "go"}))
 	d.settle()
 }
 
@@ -296,10 +296,10 @@ func TestFork_SetsBackALabelThatChangedAfterItsStep(t *testing.T) {
 
 func TestChangedHandler_AnInsertedReceiveLeavesOtherMessages(t *testing.T) {
 	deployed(t, "receive:old wait", func(d *deploy) {
-		must.OK(d.t, d.n.SignalRun(d.t.Context(), "r", "old", "a"))
+		must.OK(d.t, d.n.TellRun(d.t.Context(), "r", distgear.Signal{Name: "old", Value: "a"}))
 		d.settle()
 		d.resume("receive:new receive:old wait")
-		must.OK(d.t, d.n.SignalRun(d.t.Context(), "r", "new", "x"))
+		must.OK(d.t, d.n.TellRun(d.t.Context(), "r", distgear.Signal{Name: "new", Value: "x"}))
 		d.settle()
 		d.wantEnd("r", "x a")
 	})

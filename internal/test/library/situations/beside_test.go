@@ -54,10 +54,10 @@ func TestTimerBesideReceive_MissesNoMessage(t *testing.T) {
 			f := must.Raise(t, n, e, "x")
 			time.Sleep(900 * time.Millisecond)
 			for range messages {
-				must.OK(t, n.SignalRun(t.Context(), f.ID(), "say", nil))
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "say"}))
 			}
 			time.Sleep(time.Hour)
-			must.OK(t, n.SignalRun(t.Context(), f.ID(), "bye", nil))
+			must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "bye"}))
 			wantResult(t, f, "x")
 			w.want(t)
 		}, remind, e)
@@ -222,7 +222,7 @@ func TestLastResultOfASchedule(t *testing.T) {
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		node = n
-		must.OK(t, schedule.Every(t.Context(), n, "weekly", "@every 168h", report, "weekly"))
+		must.OK(t, schedule.EveryWith(t.Context(), n, "weekly", "@every 168h", report, "weekly", schedule.Config{}))
 		time.Sleep(5*week + time.Hour)
 		w.want(t, "", "+", "++", "+++")
 	}, last, report)

@@ -58,7 +58,9 @@ func TestActionRun_NoEffectRestsOnAResultThatIsNotStored(t *testing.T) {
 				return nil
 			})
 		},
-		"signal": func(ctx context.Context, n *distgear.Node) error { return n.SignalRun(ctx, "r", "other", nil) },
+		"signal": func(ctx context.Context, n *distgear.Node) error {
+			return n.TellRun(ctx, "r", distgear.Signal{Name: "other"})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {

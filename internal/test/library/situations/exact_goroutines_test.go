@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -61,13 +62,13 @@ func TestReplay_SwappedResultsRepeatNoStep(t *testing.T) {
 					}
 					_, _ = charge.Run(ctx, r, distgear.Any(), fmt.Sprint(i, " ", draw(ctx, r)))
 				})
-				return "", r.Signal(ctx, "go", nil)
+				return "", testkit.ReceiveSignal(ctx, r, "go", nil)
 			})
 
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
 				f := must.Raise(t, n, e, "")
 				time.Sleep(time.Minute)
-				must.OK(t, n.SignalRun(t.Context(), f.ID(), "go", nil))
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go"}))
 				time.Sleep(time.Hour)
 				must.Equal(t, "charges", len(w.effects), 3)
 				if must.FindRun(t, n, f.ID()).State != record.OK { // by chance, one pass may have the recorded order
@@ -109,7 +110,7 @@ func TestFirst_EqualWaitsStayWithTheirRaces(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
 				f := must.Raise(t, n, e, "")
 				time.Sleep(5 * time.Second)
-				must.OK(t, n.SignalRun(t.Context(), f.ID(), "abort", nil))
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "abort"}))
 				time.Sleep(3*time.Hour + time.Minute)
 				wantState(t, n, f.ID(), record.OK)
 			}, e, slow)
@@ -183,7 +184,7 @@ func TestReplay_ItsPausesAreBounded(t *testing.T) {
 		began := time.Now()
 		inTurns(2, 0, func(i int) {
 			for range each {
-				_ = r.Signal(ctx, strconv.Itoa(i), nil)
+				_ = testkit.ReceiveSignal(ctx, r, strconv.Itoa(i), nil)
 			}
 		})
 		return strconv.FormatBool(time.Since(began) < time.Second), r.Sleep(ctx, time.Minute)
@@ -193,7 +194,7 @@ func TestReplay_ItsPausesAreBounded(t *testing.T) {
 		f := must.Raise(t, n, e, "")
 		for i := range 2 * each {
 			time.Sleep(100 * time.Millisecond)
-			must.OK(t, n.SignalRun(t.Context(), f.ID(), strconv.Itoa(i%2), nil))
+			must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: strconv.Itoa(i % 2)}))
 		}
 		wantResult(t, f, "true")
 	}, e)
@@ -220,7 +221,7 @@ func TestFirst_InALoopOverAMap(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
 				f := must.Raise(t, n, e, "")
 				time.Sleep(5 * time.Second)
-				must.OK(t, n.SignalRun(t.Context(), f.ID(), "abort", nil))
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "abort"}))
 				time.Sleep(2 * time.Hour)
 				wantState(t, n, f.ID(), record.OK)
 				wantResult(t, f, "[1 <nil> 0 <nil> 1 <nil>]")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -88,7 +89,7 @@ func script(w *world, words *atomic.Value) (*distgear.Event[string, string], dis
 					return err
 				})
 			case "signal":
-				err = r.Signal(ctx, in, nil)
+				err = testkit.ReceiveSignal(ctx, r, in, nil)
 			case "poll":
 				_, _, err = r.ReceiveWithin(ctx, 0, in)
 			case "now":
@@ -134,12 +135,12 @@ func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
 				words.Store(c.before + " signal:go")
 				f := must.Raise(t, n, e, "")
-				must.OK(t, n.SignalRun(t.Context(), f.ID(), "paid", nil))
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid"}))
 				time.Sleep(10 * time.Hour)
 				effects := w.list()
 
 				words.Store(c.after + " signal:go")
-				must.OK(t, n.SignalRun(t.Context(), f.ID(), "go", nil))
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go"}))
 				time.Sleep(time.Minute)
 				w.want(t, effects...)
 				if c.parked != "" {
@@ -181,7 +182,7 @@ func TestReplay_AnAddedWaitGoesOnWithItsSignal(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		wantParked(t, n, f.ID(), "send its signal")
 
-		must.OK(t, n.SignalRun(t.Context(), f.ID(), "approved", nil))
+		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "approved"}))
 		time.Sleep(time.Minute)
 		wantState(t, n, f.ID(), record.OK)
 		w.want(t, "charge a", "charge b")
@@ -293,7 +294,9 @@ func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
 		{name: "many keys", keys: 20},
 		{name: "a step fails", keys: 6, failAt: 4},
 		{name: "sleeps", keys: 6, wait: func(ctx context.Context, r *distgear.Run, _ string) error { return r.Sleep(ctx, time.Hour) }},
-		{name: "signals", keys: 6, wait: func(ctx context.Context, r *distgear.Run, key string) error { return r.Signal(ctx, key, nil) }},
+		{name: "signals", keys: 6, wait: func(ctx context.Context, r *distgear.Run, key string) error {
+			return testkit.ReceiveSignal(ctx, r, key, nil)
+		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var w world
@@ -332,7 +335,7 @@ func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
 				f := must.Raise(t, n, e, "")
 				for key := range staff {
 					time.Sleep(2 * time.Hour)
-					_ = n.SignalRun(t.Context(), f.ID(), key, nil) // it may have ended
+					_ = n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: key}) // it may have ended
 				}
 				time.Sleep(time.Hour)
 
@@ -448,7 +451,7 @@ func TestReplay_AStepIsFoundUnderItsFormerName(t *testing.T) {
 func TestAHandlerThatIgnoresItsSuspensionIsStopped(t *testing.T) {
 	var turns atomic.Int64
 	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
-		for r.Signal(ctx, "add", nil) != nil {
+		for testkit.ReceiveSignal(ctx, r, "add", nil) != nil {
 			turns.Add(1)
 			_ = work(context.WithoutCancel(ctx), 100*time.Millisecond)
 		}
@@ -461,7 +464,7 @@ func TestAHandlerThatIgnoresItsSuspensionIsStopped(t *testing.T) {
 		if turns.Load() > 30 {
 			t.Errorf("the loop has turned %d times", turns.Load())
 		}
-		must.OK(t, n.SignalRun(t.Context(), f.ID(), "add", nil))
+		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "add"}))
 		wantResult(t, f, "added")
 	}, e)
 }
@@ -586,7 +589,7 @@ func TestReplay_ACallAddedBeforeAWaitDoesNotUseUpItsTime(t *testing.T) {
 		"context": func(ctx context.Context, r *distgear.Run) error {
 			ctx, cancel := context.WithTimeout(ctx, 3*time.Hour)
 			defer cancel()
-			if err := r.Signal(ctx, "never", nil); errors.Is(err, distgear.ErrSuspended) {
+			if err := testkit.ReceiveSignal(ctx, r, "never", nil); errors.Is(err, distgear.ErrSuspended) {
 				return err
 			}
 			return nil

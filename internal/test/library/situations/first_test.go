@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/replay"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -32,7 +33,7 @@ func sleepBranch(r *distgear.Run, d time.Duration) branch {
 }
 
 func signalBranch(r *distgear.Run, name string) branch {
-	return func(ctx context.Context) error { return r.Signal(ctx, name, nil) }
+	return func(ctx context.Context) error { return testkit.ReceiveSignal(ctx, r, name, nil) }
 }
 
 func TestFirst_TheSameBranchWinsInEachReplay(t *testing.T) {
@@ -55,7 +56,7 @@ func TestFirst_TheSameBranchWinsInEachReplay(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := must.Raise(t, n, e, "")
 		time.Sleep(time.Hour)
-		must.OK(t, n.SignalRun(t.Context(), f.ID(), "paid", nil))
+		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid"}))
 		time.Sleep(3 * time.Hour)
 		wantState(t, n, f.ID(), record.OK)
 		wantResult(t, f, "1201")
@@ -83,7 +84,7 @@ func TestFirst_ALoserTakesNoSignal(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := must.Raise(t, n, e, "")
 		for i := range 2 * each {
-			must.OK(t, n.SignalRun(t.Context(), f.ID(), "ab"[i%2:][:1], nil))
+			must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "ab"[i%2:][:1]}))
 		}
 		time.Sleep(time.Hour)
 		wantState(t, n, f.ID(), record.OK)
@@ -274,7 +275,7 @@ func TestFirst_TimersExpireWhileNoNodeHasTheRun(t *testing.T) {
 
 		paid, unpaid := runs[:10], runs[10:]
 		for _, f := range paid {
-			must.OK(t, front.SignalRun(t.Context(), f.ID(), "paid", nil))
+			must.OK(t, front.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid"}))
 		}
 		time.Sleep(5 * time.Minute)
 		must.OK(t, c.Node(c.Name(2)).Handle(e))

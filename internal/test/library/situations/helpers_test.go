@@ -52,7 +52,7 @@ type world struct {
 func (w *world) apply(ctx context.Context, effect string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if key := distgear.KeyOf(ctx); key == "" || !slices.Contains(w.keys, key) {
+	if key := distgear.IdempotencyKey(ctx); key == "" || !slices.Contains(w.keys, key) {
 		w.keys = append(w.keys, key)
 		w.effects = append(w.effects, effect)
 	}

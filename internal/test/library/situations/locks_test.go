@@ -87,7 +87,7 @@ func TestAHandlerKeepsItsLockWhileItWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var tried sync.Map
 			a := &account{write: func(ctx context.Context) error {
-				if _, again := tried.LoadOrStore(distgear.KeyOf(ctx), true); !again {
+				if _, again := tried.LoadOrStore(distgear.IdempotencyKey(ctx), true); !again {
 					return distgear.RetryAfter(errors.New("busy"), time.Minute)
 				}
 				return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -133,7 +134,7 @@ func TestRaiseFrom_MatchesSignalsByValue(t *testing.T) {
 	var w world
 	cart := &distgear.Event[string, string]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 		var item []string
-		err := r.Signal(ctx, "add", &item)
+		err := testkit.ReceiveSignal(ctx, r, "add", &item)
 		w.apply(context.Background(), strings.Join(item, ""))
 		return in, err
 	}}
@@ -238,7 +239,7 @@ func TestRaiseFromAndSnoozeInACluster(t *testing.T) {
 		if err != nil {
 			return "", err
 		}
-		return string(id), r.Signal(ctx, "go on", nil)
+		return string(id), testkit.ReceiveSignal(ctx, r, "go on", nil)
 	}}
 	n := geartest.StartCluster(t, geartest.Nodes{Count: 1}).Here()
 	must.OK(t, n.Handle(note, e))
@@ -249,12 +250,12 @@ func TestRaiseFromAndSnoozeInACluster(t *testing.T) {
 			break
 		}
 	}
-	for rec, err := range n.Runs(t.Context()) {
+	for rec, err := range n.SearchRuns(t.Context(), record.Query{}) {
 		if must.OK(t, err); rec.ID == f.ID() && !slices.Equal(rec.Waits, []string{"go on"}) {
 			t.Errorf("the list says that the run waits for %q", rec.Waits)
 		}
 	}
-	must.OK(t, n.SignalRun(t.Context(), f.ID(), "go on", nil))
+	must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go on"}))
 	id, err := f.Wait(t.Context())
 	must.OK(t, err)
 	raised, err := note.Find(t.Context(), n, distgear.RunID(id))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -35,7 +36,7 @@ func TestRollback_BeginsNothingNew(t *testing.T) {
 			return err
 		},
 		"sleep":  func(ctx context.Context, r *distgear.Run) error { return r.Sleep(ctx, 1000*time.Hour) },
-		"signal": func(ctx context.Context, r *distgear.Run) error { return r.Signal(ctx, "paid", nil) },
+		"signal": func(ctx context.Context, r *distgear.Run) error { return testkit.ReceiveSignal(ctx, r, "paid", nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w.effects = nil
@@ -81,7 +82,7 @@ func TestRollback_StopsAtAPivotThatTheHandlerSkips(t *testing.T) {
 				return "", err
 			}
 		}
-		return in, r.Signal(ctx, "done", nil)
+		return in, testkit.ReceiveSignal(ctx, r, "done", nil)
 	}}
 
 	inBubble(t, func(t *testing.T, n *distgear.Node) {

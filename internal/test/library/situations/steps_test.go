@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -210,7 +211,7 @@ func TestStepsOnOneHost(t *testing.T) {
 				if err := r.Do(ctx, &first); err != nil {
 					return "", err
 				}
-				if err := errors.Join(r.SetStatus(fetched.Node()), r.Signal(ctx, "go on", nil)); err != nil {
+				if err := errors.Join(r.SetStatus(fetched.Node()), testkit.ReceiveSignal(ctx, r, "go on", nil)); err != nil {
 					return "", err
 				}
 
@@ -238,10 +239,10 @@ func TestStepsOnOneHost(t *testing.T) {
 			}
 			if hostLeaves {
 				must.OK(t, c.Node(host).Leave(t.Context()))
-				must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
+				must.OK(t, c.Here().TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go on"}))
 				host = other
 			}
-			must.OK(t, c.Here().SignalRun(t.Context(), f.ID(), "go on", nil))
+			must.OK(t, c.Here().TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go on"}))
 			wantResult(t, f, string(host))
 		})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -86,14 +87,14 @@ func TestMovableTimer(t *testing.T) {
 		began := time.Now()
 		f := must.Raise(t, n, auction, began.Add(time.Hour))
 		time.Sleep(time.Minute)
-		must.OK(t, n.SignalRun(t.Context(), f.ID(), "move", began.Add(5*time.Hour)))
+		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "move", Value: began.Add(5 * time.Hour)}))
 		time.Sleep(2 * time.Hour)
 		if end := awaitStatus[time.Time](t, n, f.ID()); end.Sub(began) != 5*time.Hour {
 			t.Errorf("the auction ends after %v", end.Sub(began))
 		}
 
 		// A time that has passed ends the auction at once.
-		must.OK(t, n.SignalRun(t.Context(), f.ID(), "move", began))
+		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "move", Value: began}))
 		wantResult(t, f, 2)
 		if took := time.Since(began).Round(time.Minute); took != 121*time.Minute {
 			t.Errorf("the auction took %v", took)
@@ -267,7 +268,7 @@ func TestInbox(t *testing.T) {
 
 func TestARepeatedRaiseDoesNotGetTheResultOfALaterRun(t *testing.T) {
 	e := flow(func(ctx context.Context, r *distgear.Run) (name string, err error) {
-		if err = r.Signal(ctx, "go", &name); err == nil {
+		if err = testkit.ReceiveSignal(ctx, r, "go", &name); err == nil {
 			_, _, err = r.ReceiveWithin(ctx, time.Minute, "note")
 		}
 		return name, err
@@ -308,7 +309,7 @@ func TestARepeatedRaiseDoesNotGetTheResultOfALaterRun(t *testing.T) {
 func TestARetriedRunDoesNotAnswerTheRaiseOfTheRunThatItReplaces(t *testing.T) {
 	var fixed atomic.Bool
 	e := flow(func(ctx context.Context, r *distgear.Run) (name string, err error) {
-		if err = r.Signal(ctx, "go", &name); err == nil && name == "ann" && !fixed.Load() {
+		if err = testkit.ReceiveSignal(ctx, r, "go", &name); err == nil && name == "ann" && !fixed.Load() {
 			err = errGivenUp
 		}
 		return name, err

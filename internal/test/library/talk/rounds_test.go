@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -43,7 +44,7 @@ func TestAFutureNeverGetsTheResultOfTheNextRun(t *testing.T) {
 
 		// Neither a lost session nor a new round makes it another run.
 		third := raise(t, c.Node(caller), e, 300, add(1, ""))
-		loseSession(func() { must.OK(t, other.SignalRun(t.Context(), "r", "next", nil)) })
+		loseSession(func() { must.OK(t, other.TellRun(t.Context(), "r", distgear.Signal{Name: "next"})) })
 		must.OK(t, other.TellRun(t.Context(), "r", end))
 		must.Equal(t, "third result", must.Result(t, third), 301)
 	})
@@ -169,7 +170,7 @@ func TestALaterRoundCanBeReplayed(t *testing.T) {
 		}
 		var p distgear.Plan
 		step.Step(&p, distgear.Any(), 0)
-		return 0, errors.Join(r.SetStatus("begun"), r.Do(ctx, &p), r.Signal(ctx, "never", nil))
+		return 0, errors.Join(r.SetStatus("begun"), r.Do(ctx, &p), testkit.ReceiveSignal(ctx, r, "never", nil))
 	}}
 	changed := &event{Name: e.Name, Durable: true, On: func(_ context.Context, r *run, _ int) (int, error) { return 0, r.Continue(0) }}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/crash"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -133,7 +134,7 @@ func TestAnIDIsKeptForRetainAndWhileItsSignalIsPending(t *testing.T) {
 		must.Equal(t, "reply after Retain", ask(t, n, add(1, "a")), 2)
 
 		must.OK(t, n.TellRun(t.Context(), "r", unread))
-		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
 		must.Result(t, f)
 		must.Equal(t, "untaken signals", len(find(t, n).Untaken), 1)
 	})
@@ -150,7 +151,7 @@ func TestAnIDIsKeptForARetainThatIsDeclaredLater(t *testing.T) {
 
 		must.OK(t, n.Handle(e))
 		time.Sleep(time.Hour)
-		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
 		must.Result(t, f)
 
 		time.Sleep(2 * day)
@@ -162,7 +163,7 @@ func TestAnIDIsKeptForARetainThatIsDeclaredLater(t *testing.T) {
 
 func TestACallerIsNeverLeftWaiting(t *testing.T) {
 	e := &event{Name: "deaf", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
-		return 0, errors.Join(r.Signal(ctx, "plain", nil), r.Signal(ctx, "never", nil))
+		return 0, errors.Join(testkit.ReceiveSignal(ctx, r, "plain", nil), testkit.ReceiveSignal(ctx, r, "never", nil))
 	}}
 	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		raise(t, n, e, 0)
@@ -219,7 +220,7 @@ func TestAStatusIsSeenDuringAStepAndNeverGoesBack(t *testing.T) {
 			time.Sleep(time.Second) // a replay stays here with the earlier status
 			_ = r.SetStatus("worked")
 			time.Sleep(500 * time.Millisecond)
-			return 0, r.Signal(ctx, "end", nil)
+			return 0, testkit.ReceiveSignal(ctx, r, "end", nil)
 		}}
 		return testcluster.Handling(e, work)
 	}, func(t *testing.T, n *distgear.Node) {
@@ -235,7 +236,7 @@ func TestAStatusIsSeenDuringAStepAndNeverGoesBack(t *testing.T) {
 		must.Equal(t, "status without an entry", string(find(t, n).Status), `"worked"`)
 
 		time.Sleep(suspension)
-		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
 		time.Sleep(500 * time.Millisecond)
 		must.Equal(t, "status in a replay", string(find(t, n).Status), `"worked"`)
 		must.Result(t, f)
@@ -244,7 +245,7 @@ func TestAStatusIsSeenDuringAStepAndNeverGoesBack(t *testing.T) {
 
 func TestMessagesComeInOrderAlsoInAReplay(t *testing.T) {
 	e := &distgear.Event[int, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *run, _ int) (seen string, err error) {
-		if err := r.Signal(ctx, "go", nil); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "go", nil); err != nil {
 			return "", err
 		}
 		for _, d := range []time.Duration{0, 0, 0, 0, 5 * time.Second, 5 * time.Second, 5 * time.Second} {
@@ -264,10 +265,10 @@ func TestMessagesComeInOrderAlsoInAReplay(t *testing.T) {
 		f, err := e.Raise(t.Context(), n, 0, distgear.ID("r"))
 		must.OK(t, err)
 		for _, name := range []string{"b", "a", "b", "go"} {
-			must.OK(t, n.SignalRun(t.Context(), "r", name, nil))
+			must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: name}))
 		}
 		time.Sleep(8 * time.Second)
-		must.OK(t, n.SignalRun(t.Context(), "r", "a", nil))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "a"}))
 
 		seen, err := f.Wait(t.Context())
 		must.OK(t, err)
@@ -306,7 +307,7 @@ func TestRaiseOrSignal(t *testing.T) {
 		must.Equal(t, "result of a repeat", must.Result(t, raise(t, n, e, 999, add(2, "b"))), 103)
 		next := raise(t, n, e, 200, add(5, "c"))
 		must.Equal(t, "reply of the next run", ask(t, n, add(5, "c")), 205)
-		must.OK(t, n.SignalRun(t.Context(), "r", "end", nil))
+		must.OK(t, n.TellRun(t.Context(), "r", distgear.Signal{Name: "end"}))
 		must.Equal(t, "result of the next run", must.Result(t, next), 205)
 
 		other := &event{Name: "other", Durable: true}
@@ -365,7 +366,7 @@ func TestNoSignalIsLostWhileRunsEnd(t *testing.T) {
 }
 
 func TestRoundsHaveTheirOwnStepsAndChildren(t *testing.T) {
-	keyOf := &distgear.Action[int, string]{Name: "key", Do: func(ctx context.Context, _ int) (string, error) { return distgear.KeyOf(ctx), nil }}
+	keyOf := &distgear.Action[int, string]{Name: "key", Do: func(ctx context.Context, _ int) (string, error) { return distgear.IdempotencyKey(ctx), nil }}
 	child := &distgear.Event[int, string]{Name: "child", Durable: true, On: func(_ context.Context, r *run, in int) (string, error) {
 		if in > 0 {
 			return "", r.Continue(in - 1)
@@ -411,7 +412,7 @@ func TestChildrenOfEarlierRoundsAreForgotten(t *testing.T) {
 		if r.Round() == 0 {
 			return 0, r.Continue(0)
 		}
-		return 0, r.Signal(ctx, "never", nil)
+		return 0, testkit.ReceiveSignal(ctx, r, "never", nil)
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		n := geartest.Alone(t, testcluster.Handling(e, child)).Here()

@@ -184,7 +184,6 @@ func TestBadSchedulesAreRefused(t *testing.T) {
 		must.Fail(t, every(schedule.Config{Overlap: "x", Missed: "y", Options: []distgear.RaiseOption{distgear.ID("z")}}), distgear.ErrInvalid, "Overlap", "Missed", "Options")
 		must.Fail(t, every(schedule.Config{Overlap: schedule.Skip, Missed: schedule.CatchUpAll}), distgear.ErrInvalid, "CatchUpAll")
 		must.Fail(t, every(schedule.Config{Options: []distgear.RaiseOption{burst}}), distgear.ErrInvalid, "Debounce")
-		must.Fail(t, schedule.Every(t.Context(), w.n, "s", "@daily", w.event, "", "y", schedule.LeaveOut), distgear.ErrInvalid, "Missed")
 	})
 }
 

@@ -51,7 +51,7 @@ func (d *deployment) Write(line []byte) (int, error) {
 func (d *deployment) start(node cluster.NodeName, name string, handlers ...distgear.Handler) *distgear.Node {
 	n := d.Join(distgear.Config{Name: node, Hub: d.hub.HubURL(), Handlers: append(handlers, d.bill), Logger: slog.New(slog.NewTextHandler(d, nil))})
 	ex := executor.Config{Durable: true}.New(n, "post")
-	must.OK(d.t, schedule.Every(d.t.Context(), n, name, "@every 5s", d.bill, ""))
+	must.OK(d.t, schedule.EveryWith(d.t.Context(), n, name, "@every 5s", d.bill, "", schedule.Config{}))
 	must.OK(d.t, executor.Every(d.t.Context(), ex, executor.ScheduleID(name), "@every 5s", d.mail, ""))
 	go func() { _ = ex.Work(d.t.Context(), 1, d.mail) }() // until the node leaves
 	testkit.Elapse(time.Second)
@@ -121,17 +121,17 @@ func TestSchedulesThatAreMadeOnceAreNotReported(t *testing.T) {
 	deploy(t, func(t *testing.T, d *deployment) {
 		var n *distgear.Node
 		subscribe := &distgear.Action[string, string]{Name: "subscribe", Do: func(ctx context.Context, customer string) (string, error) {
-			return "", schedule.Every(ctx, n, customer, "@daily", d.bill, customer)
+			return "", schedule.EveryWith(ctx, n, customer, "@daily", d.bill, customer, schedule.Config{})
 		}}
 		n = d.start("first", "nightly", subscribe)
 		_, err := subscribe.Call(t.Context(), n, distgear.Any(), "ann") // just after the start
 		must.OK(t, err)
 
 		tool := d.JoinHub(d.hub, "tool")
-		must.OK(t, schedule.Every(t.Context(), tool, "by-hand", "@daily", d.bill, ""))
+		must.OK(t, schedule.EveryWith(t.Context(), tool, "by-hand", "@daily", d.bill, "", schedule.Config{}))
 		must.OK(t, tool.Leave(t.Context()))
 		testkit.Elapse(10 * time.Second)
-		must.OK(t, schedule.Every(t.Context(), n, "bob", "@daily", d.bill, "bob"))
+		must.OK(t, schedule.EveryWith(t.Context(), n, "bob", "@daily", d.bill, "bob", schedule.Config{}))
 
 		must.OK(t, n.Leave(t.Context()))
 		d.start("second", "nightly")

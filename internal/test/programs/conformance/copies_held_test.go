@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testnats"
 	"github.com/distgear/distgear/internal/woven/protocol"
@@ -69,7 +70,7 @@ func (s *watchedState) await(t *testing.T, summarize func(*status.StateCopies) [
 	slices.Sort(want)
 	testkit.Eventually(t, "the description of the copies", func() bool {
 		var answer status.StateAnswer
-		err := s.operator.Room().AskHub(t.Context(), ledger.KindState, status.StateRequest{Verb: status.ListCopies, Name: s.at.run.Name}, &answer)
+		err := nodeapi.Of(s.operator).AskHub(t.Context(), ledger.KindState, status.StateRequest{Verb: status.ListCopies, Name: s.at.run.Name}, &answer)
 		if state = answer.Copies; err != nil || state == nil {
 			return false
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest/replay"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
 )
@@ -115,7 +116,7 @@ var refund = event("refund", true, func(ctx context.Context, r *distgear.Run, _ 
 	}
 
 	var receipt int64
-	err = r.Signal(ctx, "paid", &receipt)
+	err = testkit.ReceiveSignal(ctx, r, "paid", &receipt)
 	return map[string]any{"approval": approval, "receipt": receipt}, err
 })
 
@@ -137,7 +138,7 @@ var imports = event("import", true, func(ctx context.Context, r *distgear.Run, f
 		return nil, err
 	}
 	if file == "" {
-		if err := r.Signal(ctx, "file", &file); err != nil {
+		if err := testkit.ReceiveSignal(ctx, r, "file", &file); err != nil {
 			return nil, err
 		}
 		return nil, r.Continue(file)
@@ -199,7 +200,7 @@ var seed = event("seed", false, func(ctx context.Context, _ *distgear.Run, text 
 		errs = append(errs, shared.NewMap[string, string](node, "map "+text).Store(ctx, fmt.Sprint("key-", i), text))
 	}
 	errs = append(errs, shared.NewQueue[string](node, "queue "+text, 0).Put(ctx, text))
-	errs = append(errs, schedule.Every(ctx, node, strings.Fields(text)[0], "0 3 1 1 *", deploy, nil))
+	errs = append(errs, schedule.EveryWith(ctx, node, strings.Fields(text)[0], "0 3 1 1 *", deploy, nil, schedule.Config{}))
 	return nil, errors.Join(errs...)
 })
 

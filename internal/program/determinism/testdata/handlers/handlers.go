@@ -34,7 +34,8 @@ func generic[T any](_ ctx, _ run, in T) (T, error) { return in, os.Remove("x") }
 
 func hinted(c ctx, r run) error {
 	time.Sleep(time.Second) // want clock: time.Sleep
-	return r.Signal(c, "paid", nil)
+	_, err := r.Receive(c, "paid")
+	return err
 }
 
 type shop struct{ now func() time.Time }

@@ -38,7 +38,7 @@ func Register(n *distgear.Node, w *Workflows) error {
 func Subscription(ctx context.Context, r *distgear.Run, customer string) (int, error) {
 	cancelled := false
 	go func() {
-		_ = r.Signal(ctx, "cancel", nil)
+		_, _ = r.Receive(ctx, "cancel")
 		cancelled = true // want race: sets cancelled
 	}()
 
@@ -161,7 +161,8 @@ func Parent(ctx context.Context, r *distgear.Run, in string) (string, error) {
 func Approval(ctx context.Context, r *distgear.Run, in string) (string, error) {
 	approved := false
 	for !approved {
-		r.Signal(ctx, "decision", &approved) // want suspended: never ends
+		m, _ := r.Receive(ctx, "decision") // want suspended: never ends
+		approved = m != nil
 	}
 	return ship.Run(ctx, r, distgear.Any(), in)
 }

@@ -57,7 +57,7 @@ func branchesInSlots(c ctx, r run, in []int) (int, error) {
 func timeLimit(c ctx, r run, _ []int) (paid int, _ error) {
 	for {
 		winner, err := r.First(c,
-			func(c context.Context) error { return r.Signal(c, "paid", &paid) },
+			func(c context.Context) error { _, err := r.Receive(c, "paid"); return err },
 			func(c context.Context) error { return r.SleepUntil(c, r.Now().Add(time.Hour)) })
 		if err != nil || winner == 0 {
 			return paid, err
@@ -67,7 +67,7 @@ func timeLimit(c ctx, r run, _ []int) (paid int, _ error) {
 
 func testsTheIndex(c ctx, r run, _ []int) (int, error) {
 	for {
-		if winner, err := r.First(c, func(c context.Context) error { return r.Signal(c, "tick", nil) }); winner < 0 {
+		if winner, err := r.First(c, func(c context.Context) error { _, err := r.Receive(c, "tick"); return err }); winner < 0 {
 			return 0, err
 		}
 	}

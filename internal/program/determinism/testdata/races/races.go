@@ -78,7 +78,7 @@ func firstGood(c ctx, r run, in []int) (int, error) {
 func firstToEnd(c ctx, r run, _ []int) (int, error) {
 	done := make(chan error, 2)
 	go func() { done <- r.Sleep(c, time.Hour) }()
-	go func() { done <- r.Signal(c, "paid", nil) }()
+	go func() { done <- r.Sleep(c, 1) }()
 	return 0, <-done // want race: several goroutines send to done
 }
 
@@ -129,7 +129,7 @@ func draws(c ctx, r run, in []int) (int, error) {
 
 func listener(c ctx, r run, _ []int) (int, error) {
 	var stopped atomic.Bool
-	go func() { stopped.Store(r.Signal(c, "stop", nil) == nil) }() // want race: sets stopped
+	go func() { stopped.Store(r.Sleep(c, 1) == nil) }() // want race: sets stopped
 	if err := r.Sleep(c, time.Hour); err != nil || stopped.Load() {
 		return 0, err
 	}

@@ -21,18 +21,18 @@ var step *distgear.Action[string, string]
 
 func skips(c ctx, r run) (string, error) {
 	for {
-		var item string
-		if err := r.Signal(c, "add", &item); err != nil { // want suspended: never ends
+		item, err := r.Receive(c, "add")
+		if err != nil { // want suspended: never ends
 			log.Print(err.Error())
 			continue
 		}
-		return item, nil
+		return item.Name, nil
 	}
 }
 
 func counts(c ctx, r run) {
 	for count := 0; count < 3; {
-		if r.Signal(c, "vote", nil) != nil { // want suspended: never ends
+		if _, err := r.Receive(c, "vote"); err != nil { // want suspended: never ends
 			continue
 		}
 		count++
@@ -51,7 +51,7 @@ func testsAnotherError(c ctx, r run) error {
 }
 
 func polls(c ctx, r run) {
-	_ = r.Signal(c, "start", nil)
+	_, _ = r.Receive(c, "start")
 	for {
 		state, _ := step.Run(c, r, distgear.Any(), "") // want suspended: never ends
 		switch state {
@@ -63,7 +63,7 @@ func polls(c ctx, r run) {
 }
 
 func retriesFailedPlans(c ctx, r run) error {
-	_ = r.Signal(c, "start", nil)
+	_, _ = r.Receive(c, "start")
 	for {
 		_, err := step.Run(c, r, distgear.Any(), "") // want suspended: never ends
 		if _, failed := errors.AsType[*distgear.PlanError](err); !failed {
@@ -73,20 +73,20 @@ func retriesFailedPlans(c ctx, r run) error {
 }
 
 func crashes(c ctx, r run) {
-	if err := r.Signal(c, "paid", nil); err != nil { // want suspended: calls log.Fatal
+	if _, err := r.Receive(c, "paid"); err != nil { // want suspended: calls log.Fatal
 		log.Fatal(err)
 	}
 }
 
 func actsEarly(c ctx, r run) error {
-	_ = r.Signal(c, "expired", nil) // want suspended: proceeds to the effect
-	return os.Remove("draft")       //distgear:accept effect removing twice does no harm
+	_, _ = r.Receive(c, "expired") // want suspended: proceeds to the effect
+	return os.Remove("draft")      //distgear:accept effect removing twice does no harm
 }
 
 // The handlers below are right.
 
 func actsInTime(c ctx, r run) error {
-	if err := r.Signal(c, "expired", nil); err != nil {
+	if _, err := r.Receive(c, "expired"); err != nil {
 		return fmt.Errorf("waiting: %w", err)
 	}
 	return os.Remove("draft") //distgear:accept effect removing twice does no harm
@@ -94,7 +94,7 @@ func actsInTime(c ctx, r run) error {
 
 func testsTheError(c ctx, r run) error {
 	for {
-		err := r.Signal(c, "add", nil)
+		_, err := r.Receive(c, "add")
 		if errors.Is(err, distgear.ErrSuspended) {
 			return err
 		}
@@ -106,7 +106,7 @@ func testsTheError(c ctx, r run) error {
 
 func skipsOnlyBadMessages(c ctx, r run) error {
 	for {
-		if err := r.Signal(c, "add", nil); errors.Is(err, distgear.ErrInvalid) {
+		if _, err := r.Receive(c, "add"); errors.Is(err, distgear.ErrInvalid) {
 			continue
 		} else if err != nil {
 			return err
@@ -116,7 +116,7 @@ func skipsOnlyBadMessages(c ctx, r run) error {
 
 func endsAtTheNextCall(c ctx, r run, items []string) error {
 	for {
-		_ = r.Signal(c, "tick", nil)
+		_, _ = r.Receive(c, "tick")
 		for _, item := range items {
 			if _, err := step.Run(c, r, distgear.Any(), item); err != nil {
 				return err
@@ -127,7 +127,7 @@ func endsAtTheNextCall(c ctx, r run, items []string) error {
 
 func endsAtAFailedPlan(c ctx, r run) error {
 	for {
-		_ = r.Signal(c, "tick", nil)
+		_, _ = r.Receive(c, "tick")
 		var failed *distgear.PlanError
 		if _, err := step.Run(c, r, distgear.Any(), ""); errors.As(err, &failed) {
 			return err
@@ -137,26 +137,26 @@ func endsAtAFailedPlan(c ctx, r run) error {
 
 func isBounded(c ctx, r run, items []string) {
 	for range items {
-		if r.Signal(c, "optional", nil) != nil {
+		if _, err := r.Receive(c, "optional"); err != nil {
 			continue
 		}
 	}
 	for attempt := 0; attempt < 3; attempt++ {
-		_ = r.Signal(c, "optional", nil)
+		_, _ = r.Receive(c, "optional")
 	}
 	for len(items) > 0 {
-		_ = r.Signal(c, items[0], nil)
+		_, _ = r.Receive(c, items[0])
 		items = items[1:]
 	}
 	for failures := 0; ; {
-		if r.Signal(c, "optional", nil) != nil {
+		if _, err := r.Receive(c, "optional"); err != nil {
 			if failures++; failures > 5 {
 				break
 			}
 		}
 	}
 	for done := false; !done; {
-		done = r.Signal(c, "optional", nil) != nil
+		done = r.Sleep(c, 1) != nil
 	}
 }
 
@@ -172,7 +172,7 @@ func isFinal(err error) bool { return errors.Is(err, distgear.ErrSuspended) }
 
 func asksAHelper(c ctx, r run) error {
 	for {
-		if err := r.Signal(c, "add", nil); isFinal(err) {
+		if _, err := r.Receive(c, "add"); isFinal(err) {
 			return err
 		}
 	}
@@ -182,7 +182,7 @@ func breaksOut(c ctx, r run) (err error) {
 outer:
 	for {
 		for {
-			if err = r.Signal(c, "add", nil); err != nil {
+			if _, err = r.Receive(c, "add"); err != nil {
 				break outer
 			}
 		}
@@ -192,7 +192,7 @@ outer:
 
 func testsInTheCondition(c ctx, r run) (err error) {
 	for err == nil {
-		err = r.Signal(c, "add", nil)
+		_, err = r.Receive(c, "add")
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/outbox"
 	"github.com/distgear/distgear/record"
 )
@@ -21,7 +22,7 @@ func TestOutbox_LabelsAndSignals(t *testing.T) {
 		cart := &distgear.Event[int, []int]{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, count int) ([]int, error) {
 			items := make([]int, count)
 			for i := range items {
-				if err := r.Signal(ctx, "add", &items[i]); err != nil {
+				if err := testkit.ReceiveSignal(ctx, r, "add", &items[i]); err != nil {
 					return nil, err
 				}
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/outbox"
@@ -108,7 +109,7 @@ func (s *shop) wantOnce(t *testing.T, n *distgear.Node, orders ...string) {
 	t.Helper()
 	testkit.Eventually(t, "all work has ended", func() bool {
 		// Node.Runs would wait for nodes that were killed.
-		ledger, err := n.Room().Inspect(t.Context(), proto.Query{What: proto.QueryExecutors})
+		ledger, err := nodeapi.Of(n).Inspect(t.Context(), proto.Query{What: proto.QueryExecutors})
 		check(t, err)
 		isBusy := func(x proto.ExecutorState) bool { return x.Delayed+x.Ready+x.Leased > 0 }
 		stats, err := jobs(n).Stats(t.Context())

@@ -25,7 +25,7 @@ func TestSituation_JobInATransaction(t *testing.T) {
 	// A job cannot end in a transaction, so its row has the job's key. The first attempt fails after its commit.
 	attempts, granted := 0, make(chan struct{})
 	bonus := &distgear.Action[string, bool]{Name: "bonus", Idempotent: true, Retries: 1, Do: func(ctx context.Context, name string) (bool, error) {
-		_, err := db.ExecContext(ctx, "INSERT INTO bonuses VALUES ($1, $2) ON CONFLICT DO NOTHING", distgear.KeyOf(ctx), name)
+		_, err := db.ExecContext(ctx, "INSERT INTO bonuses VALUES ($1, $2) ON CONFLICT DO NOTHING", distgear.IdempotencyKey(ctx), name)
 		if attempts++; attempts == 1 {
 			return false, errors.New("the answer was lost")
 		}
