@@ -100,11 +100,6 @@ linters:
         text: Close|Leave|Fprint|Members|Watch          # in a test what matters is checked before the clean-up
       - path: _test\.go
         linters: [unparam, noctx]         # helpers keep their shape when one test uses them; loopback needs no context
-      - path: _test\.go|(^|/)(internal|bench)/
-        linters: [staticcheck]
-        text: '^SA1019: \S*\b(distgear|hub|schedule)\b\S* is deprecated'   # our own deprecated names must keep working, so tests and tools may use them
-      - linters: [staticcheck]
-        text: "^SA1019: .* is for DistGear's own packages"                  # deprecated for users only
       - path: internal/base/codec/sendable_test\.go
         linters: [unused]
         text: ^field                      # fields that do not travel are what it is about

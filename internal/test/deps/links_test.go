@@ -57,7 +57,7 @@ func TestIndex(t *testing.T) {
 	}
 
 	for _, page := range pages {
-		if !reached[page] && !slices.Contains(pointerPages, page) {
+		if !reached[page] {
 			t.Errorf("no links lead from %s to %s", index, page)
 		}
 	}
