@@ -77,6 +77,13 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 		return nil, n.durableRuns.UndoRun(ctx, p, kind, spec.ID, spec.Input)
 	}
 
+	// A durable parent was accepted already. A hub's event has no caller who could react to a refusal.
+	if !spec.FromDurableRun && !isHubEvent(kind) {
+		if err := n.api.RequireStorage("event", kind); err != nil {
+			return nil, fault.CleanPermanent(err)
+		}
+	}
+
 	if spec.Key != "" {
 		if err := n.api.RequireLevel(p.Attached, proto.LevelWorkflows, "Key"); errors.Is(err, ErrInvalid) {
 			return nil, fault.CleanPermanent(err)

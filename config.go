@@ -13,7 +13,7 @@ import (
 )
 
 // Config configures a node for [Join]. The zero value is a node that is alone: it listens on no
-// port and writes no file.
+// port and writes no file, so it refuses durable work.
 //
 // Zero fields are filled from the environment, and then from [ConfigFile] in the working directory,
 // so that one compiled program can run in any placement. The variables are:
@@ -53,8 +53,9 @@ type Config struct {
 	Peers string
 
 	// Dir is the directory in which this process keeps durable runs, durable tasks and shared objects.
-	// A change is on disk before it is acknowledged. Empty means that they are in memory. Dir has no
-	// effect in a node that joins another process's hub.
+	// A change is on disk before it is acknowledged. Empty means that shared objects are in memory, and
+	// that durable runs, durable tasks and schedules are refused with [ErrInvalid] when they are submitted.
+	// [InMemory] accepts them into memory. A node that joins another process's hub stores its data there.
 	//
 	// Without Hub and Serve, the process opens no port, and `distgear --dir` operates it through a
 	// socket in Dir. Only one process at a time can use a directory.

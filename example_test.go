@@ -264,7 +264,7 @@ func ExampleID() {
 			return "billed " + customer, nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{invoice}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{invoice}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -294,7 +294,7 @@ func ExampleKey() {
 			return month + " report of " + r.Key(), nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{report}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{report}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -331,7 +331,7 @@ func ExampleAction_Run() {
 			return charge.Run(ctx, r, distgear.Any(), amount)
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{price, charge, order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{price, charge, order}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -461,7 +461,7 @@ func ExampleIdempotencyKey() {
 			return charge.Run(ctx, r, distgear.Any(), cents)
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{charge, order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{charge, order}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -502,7 +502,7 @@ func ExampleStepIdempotencyKey() {
 			return charge.Run(ctx, r, distgear.Any(), cents)
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{charge, order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{charge, order}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -545,7 +545,7 @@ func ExampleEvent_Run() {
 			return results, nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{deploy, release}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{deploy, release}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -587,7 +587,7 @@ func ExampleRun_Receive() {
 			return fmt.Sprintf("%s for %d cents", item, cents), nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{order}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -624,7 +624,7 @@ func ExampleNode_AskRun() {
 			return sold, m.Reply(sold)
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{offer}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{offer}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -655,7 +655,7 @@ func ExampleRun_Sleep() {
 			return "your trial ends today", nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{remind}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{remind}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -689,7 +689,7 @@ func ExampleRun_First() {
 			return "shipped " + item, nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{order}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -719,7 +719,7 @@ func ExampleRun_Continue() {
 			return fmt.Sprint("ended in round ", r.Round()), nil
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{subscription}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{subscription}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -741,7 +741,7 @@ func ExampleNode_SearchRuns() {
 		Durable: true,
 		On:      func(_ context.Context, _ *distgear.Run, item string) (string, error) { return item, nil },
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{order}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -53,6 +53,9 @@ func (n *Node) hostHub(ctx context.Context, conn *broker.ConnConfig) error {
 		Rights:        n.cfg.Rights,
 		MaxLevel:      n.cfg.MaxLevel,
 	}
+	if n.api.IsUnstored == nil {
+		h.Dir = hub.InMemory
+	}
 	if n.cfg.Peers != "" {
 		h.Peers = strings.Split(n.cfg.Peers, ",")
 	}

@@ -43,6 +43,10 @@ const (
 	// [Config]. Its keys are the field names in lower case.
 	ConfigFile = "distgear.yaml"
 
+	// InMemory is the value of [Config.Dir] that asks for memory: durable work is accepted, and ends with the
+	// process, or with the hub that it hosts. It is for tests and experiments.
+	InMemory = ":memory:"
+
 	// NodeJoin is the name of an event that the hub raises before a node becomes a member, if
 	// another node handles it. The input is a [cluster.Member]. The handler may run a plan on the
 	// joining node, and refuses that node by returning an error.
@@ -130,16 +134,19 @@ type Node struct {
 }
 
 // Join makes this process a node. The node hosts a hub if cfg.Serve is set, joins the hub at
-// cfg.Hub if that is set, and is otherwise alone. A node that is alone keeps its data in cfg.Dir,
-// or in memory if that is empty.
+// cfg.Hub if that is set, and is otherwise alone. A node that is alone keeps its data in cfg.Dir.
 //
 // Join returns once the node is a member. If the hub is not up yet, Join waits for it until ctx
 // ends. It returns [ErrRefused] if the hub or a handler of [NodeJoin] refuses the node.
 func Join(ctx context.Context, cfg Config) (*Node, error) {
+	if nodeapi.IsForTest(ctx) {
+		cfg.Dir = cmp.Or(cfg.Dir, InMemory)
+	}
 	if err := cfg.fill(); err != nil {
 		return nil, err
 	}
-	if cfg.isAlone() && nodeapi.IsForTest(ctx) {
+	acceptsMemory := cfg.Dir == InMemory
+	if acceptsMemory {
 		cfg.Dir = ""
 	}
 	if _, isCommand := broker.NetworkOf(ctx).(*dirsocket.Network); isCommand || cfg.isAlone() {
@@ -155,6 +162,9 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		stop:  make(chan struct{}),
 	}
 	n.nodeHandle = nodeapi.NewHandle(&n.api)
+	if !acceptsMemory {
+		n.api.IsUnstored = n.isUnstored
+	}
 	n.id = transport.NewID(n.since)
 	if n.name == "" {
 		host, _ := os.Hostname() // an empty name has a fallback

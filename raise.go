@@ -33,7 +33,8 @@ import (
 // A durable event is raised in the ledger, and Raise returns once it is stored there. The first
 // node that can handle it will. The handling nodes announce that an event is durable, so e itself
 // need not have Durable set. [ErrUnknown] means that the ledger has not responded: raise the event
-// again with the same [ID]. [ErrOverloaded] means that the hub has no space for the run. If n leaves
+// again with the same [ID]. [ErrOverloaded] means that the hub has no space for the run, and
+// [ErrInvalid] that it could not be stored at all: see [Config.Dir]. If n leaves
 // a cluster, the run continues, and the future's error wraps both ErrUnknown and [ErrLeft]: use
 // [Event.Find] on another node.
 //
@@ -91,7 +92,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 // raiseEncoded sends a run with the encoded input b to the ledger, or to a node.
 func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRaise[Out], b []byte, o raiseOptions) (*Future[Out], error) {
 	if e.Durable || n.isDurable(e.Name) {
-		if err := n.checkDurableRaise(e.Name); err != nil {
+		if err := cmp.Or(n.checkDurableRaise(e.Name), n.api.RequireStorage("event", e.Name)); err != nil {
 			return nil, err
 		}
 		if err := o.checkLevel(ctx, n); err != nil {
@@ -102,7 +103,6 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 			return nil, ErrLeft
 		}
 
-		n.warnIfHubInMemory()
 		r.reportWaitersOf(ctx)
 		err := n.durableRuns.Raise(ctx, o.runSpec(e.Name, e.Version, r.id, b), r)
 		kind := e.Name

@@ -19,7 +19,7 @@ func ExampleBy() {
 		Durable: true,
 		On:      func(_ context.Context, _ *distgear.Run, version string) (string, error) { return version, nil },
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{deploy}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{deploy}})
 	if err != nil {
 		log.Fatal(err)
 	}

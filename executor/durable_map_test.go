@@ -138,7 +138,7 @@ func BenchmarkDurable(b *testing.B) {
 
 // A Map over an executor that refuses tasks when it is full is not refused because of its own, however many there are.
 func TestDurable_MapWithRefuse(t *testing.T) {
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "one", Serve: "127.0.0.1:0", TTL: testkit.TTL})
+	n, err := distgear.Join(t.Context(), distgear.Config{Dir: distgear.InMemory, Name: "one", Serve: "127.0.0.1:0", TTL: testkit.TTL})
 	if err != nil {
 		t.Fatal(err)
 	}

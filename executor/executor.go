@@ -96,8 +96,8 @@ var (
 // the node says that has set it last. A zero field does not lift what an attached node has set.
 type Config struct {
 	// Durable keeps the tasks in the cluster's ledger, so that an accepted task survives its
-	// submitter, the workers and the hub. It has no effect in a process that is alone, unless that
-	// process has a [distgear.Config.Dir].
+	// submitter, the workers and the hub. Submissions return [distgear.ErrInvalid] if neither a hub
+	// nor this process has a directory for them: see [distgear.Config.Dir].
 	Durable bool
 
 	// Capacity limits the number of tasks that have not ended; zero means 1 000 000. Further

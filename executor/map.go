@@ -167,7 +167,7 @@ type submitter interface {
 
 // init validates the arguments of Map and sets the limits.
 func (m *mapRun[In, Out]) init(ctx context.Context, a *distgear.Action[In, Out], opts []TaskOption) (err error) {
-	if err := checkUsable(ctx, m.ex); err != nil {
+	if err := checkAccepting(ctx, m.ex); err != nil {
 		return err
 	}
 	if m.prepared = prepareAction(m.ex.core, a); m.prepared.err != nil {

@@ -149,7 +149,7 @@ func TestOps_Parked(t *testing.T) {
 
 func ExampleOperate() {
 	ctx := context.Background()
-	n, err := distgear.Join(ctx, distgear.Config{})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -21,7 +21,7 @@ import (
 // alone is a node alone.
 func alone(t testing.TB) *distgear.Node {
 	t.Helper()
-	n, err := distgear.Join(context.Background(), distgear.Config{})
+	n, err := distgear.Join(context.Background(), distgear.Config{Dir: distgear.InMemory})
 	if err != nil {
 		t.Fatal(err)
 	}

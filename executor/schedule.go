@@ -73,7 +73,7 @@ func (v Overlap) set(o *options) {
 // The processes that have used the executor evaluate the cron expressions, so a schedule continues
 // while at least one of them runs.
 func Every[In, Out any](ctx context.Context, ex *Executor, name ScheduleID, when string, a *distgear.Action[In, Out], in In, opts ...TaskOption) error {
-	if err := checkUsable(ctx, ex); err != nil {
+	if err := checkAccepting(ctx, ex); err != nil {
 		return err
 	}
 	d, err := ex.durableQueue("a schedule")

@@ -232,7 +232,7 @@ func (t *task[In, Out]) CopyResult(from tasks.Body) error { return t.copyResult(
 // The errors [distgear.ErrInvalid], [ErrFull], [ErrShutdown] and [distgear.ErrLeft] mean that the
 // task was not accepted, unless the error also wraps [distgear.ErrUnknown].
 func Submit[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[In, Out], in In, opts ...TaskOption) (*Future[Out], error) {
-	if err := checkUsable(ctx, ex); err != nil {
+	if err := checkAccepting(ctx, ex); err != nil {
 		return nil, err
 	}
 	p := prepareAction(ex.core, a)
@@ -270,6 +270,14 @@ func checkUsable(ctx context.Context, ex *Executor) error {
 	return nil
 }
 
+// checkAccepting is checkUsable before a submission. It also refuses durable tasks that would not be stored.
+func checkAccepting(ctx context.Context, ex *Executor) error {
+	if err := checkUsable(ctx, ex); err != nil || !ex.cfg.Durable {
+		return err
+	}
+	return ex.api.RequireStorage("executor", ex.name)
+}
+
 // submitError adds the executor's name to the error of a submission.
 func (e *core) submitError(err error) error { return fmt.Errorf("submit to %q: %w", e.name, err) }
 
@@ -298,7 +306,7 @@ const slabSize = 32
 // newTasks creates a task for each input, without submitting it. If l is not nil, it is notified
 // when each task ends.
 func newTasks[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[In, Out], ins []In, l tasks.Listener) ([]*task[In, Out], []*tasks.Job, error) {
-	if err := checkUsable(ctx, ex); err != nil {
+	if err := checkAccepting(ctx, ex); err != nil {
 		return nil, nil, err
 	}
 	p := prepareAction(ex.core, a)

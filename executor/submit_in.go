@@ -21,7 +21,7 @@ import (
 //
 // After an error the task is not part of the transaction, which should then be rolled back.
 func SubmitIn[In, Out any](ctx context.Context, tx distgear.Tx, ex *Executor, a *distgear.Action[In, Out], in In, opts ...TaskOption) (TaskID, error) {
-	if err := checkUsable(ctx, ex); err != nil {
+	if err := checkAccepting(ctx, ex); err != nil {
 		return "", err
 	}
 	p := prepareAction(ex.core, a)

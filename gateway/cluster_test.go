@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -16,6 +17,7 @@ func member(t *testing.T, cfg distgear.Config, hs ...distgear.Handler) (n *distg
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
+	cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 	n, err := distgear.Join(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -28,7 +28,7 @@ type volume struct {
 // joined is a node alone that handles hs and leaves when the test is over.
 func joined(t testing.TB, hs ...distgear.Handler) *distgear.Node {
 	t.Helper()
-	n, err := distgear.Join(t.Context(), distgear.Config{Name: "node-1"})
+	n, err := distgear.Join(t.Context(), distgear.Config{Dir: distgear.InMemory, Name: "node-1"})
 	if err != nil {
 		t.Fatal(err)
 	}

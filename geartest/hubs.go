@@ -54,7 +54,7 @@ func StartHubs(t testing.TB, what Hubs) *HubProcesses {
 		dir = t.TempDir()
 	}
 	for i := range what.Count {
-		cfg := hub.Config{Listen: addrs[i], TTL: what.TTL}
+		cfg := hub.Config{Listen: addrs[i], TTL: what.TTL, Dir: hub.InMemory}
 		if what.Count > 1 {
 			cfg.Name, cfg.Route, cfg.Peers = fmt.Sprint("hub-", i), addrs[what.Count+i], addrs[what.Count:]
 		}
@@ -147,7 +147,12 @@ func (h *HubProcesses) URLs() string {
 func (h *HubProcesses) URL(i int) string { return "nats://" + h.cfg[i].Listen }
 
 // Dir returns the directory of hub i's ledger, or "" if the ledger is in memory.
-func (h *HubProcesses) Dir(i int) string { return h.cfg[i].Dir }
+func (h *HubProcesses) Dir(i int) string {
+	if !h.spec.Disk {
+		return ""
+	}
+	return h.cfg[i].Dir
+}
 
 // Process returns the most recent process of hub i.
 func (h *HubProcesses) Process(i int) *Process {

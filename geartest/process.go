@@ -5,11 +5,16 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/config/settings"
 )
 
 // Child describes a child process for [Start].
@@ -88,6 +93,15 @@ func startProcess(t testing.TB, c Child) (*Process, error) {
 	return p, err
 }
 
+// askForMemory returns the variable that lets a child keep durable work in memory, unless its settings name a directory.
+func (c *Child) askForMemory() []string {
+	file, _ := settings.OfFile(filepath.Join(c.Dir, distgear.ConfigFile)) // the child reports a faulty file
+	if file.Dir != "" || os.Getenv("DISTGEAR_DIR") != "" {
+		return nil
+	}
+	return []string{"DISTGEAR_DIR=" + distgear.InMemory}
+}
+
 // spawn is startProcess for a caller that calls Process.cleanup itself.
 func spawn(t testing.TB, c Child) (*Process, error) {
 	if _, child := os.LookupEnv(roleEnv); child {
@@ -111,7 +125,7 @@ func spawn(t testing.TB, c Child) (*Process, error) {
 
 	p.cmd = exec.Command(argv[0], append(argv[1:], c.Args...)...) //nolint:noctx // it ends when the test says so, in its own way
 	p.cmd.Dir = c.Dir
-	p.cmd.Env = append(os.Environ(), c.Env...)
+	p.cmd.Env = slices.Concat(os.Environ(), c.askForMemory(), c.Env)
 	if os.Getenv("GORACE") == "" {
 		// By default the race detector delays each exit by a second.
 		p.cmd.Env = append(p.cmd.Env, "GORACE=atexit_sleep_ms=10")

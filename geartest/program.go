@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/distgear/distgear"
 )
 
 // A Program describes a program for [Same]. It must print the same whether it runs as one process,
@@ -65,9 +67,7 @@ func (p *Program) run(t testing.TB, count int, hub, serve string) string {
 	all := make([]*Process, count)
 	for i := range all {
 		c := Child{Role: p.Role, Dir: t.TempDir(), Env: []string{"DISTGEAR_HUB=" + hub, "DISTGEAR_SERVE=" + serve}, keepStdout: true}
-		if hub == "" && serve == "" {
-			c.Env = append(c.Env, "DISTGEAR_DIR=") // see nodeapi.ForTest
-		}
+		c.Env = append(c.Env, "DISTGEAR_DIR="+distgear.InMemory) // see nodeapi.ForTest
 		if count > 1 {
 			c.Env = append(c.Env, fmt.Sprint("DISTGEAR_NAME=p", i))
 		}

@@ -55,6 +55,9 @@ import (
 // probeTimeout is how long a hub that starts on an external NATS waits for another hub to answer.
 const probeTimeout = 250 * time.Millisecond
 
+// InMemory is the value of [Config.Dir] that asks a hub to keep everything in memory, including durable work.
+const InMemory = ":memory:"
+
 // Config configures a hub. With the zero value the hub serves this process only.
 type Config struct {
 	// Cluster is the name of the cluster. Empty means "default".
@@ -87,7 +90,8 @@ type Config struct {
 	Peers []string
 
 	// Dir is the directory in which the embedded server stores the ledger. Writes are synced
-	// before they are acknowledged. Empty means that the ledger is kept in memory.
+	// before they are acknowledged. With [InMemory] the ledger ends with the hub. So it does if Dir is
+	// empty, but then nodes refuse durable runs, durable tasks and schedules.
 	//
 	// Start refuses a directory that is incomplete, or belongs to another cluster, another hub of
 	// three, or another number of hubs. [Restore] moves data between one hub and three.
@@ -181,9 +185,15 @@ func startInstance(ctx context.Context, cfg Config) (*instance, error) {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
 
+	isUnstored := cfg.Dir == "" && cfg.URLs == ""
+	if cfg.Dir == InMemory {
+		cfg.Dir = ""
+	}
+
 	urls := cfg.URLs
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
 	h := &instance{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
+	h.isUnstored = isUnstored
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
 	h.programs = h.newProgramServer()
 	if err = h.start(ctx); err == nil {
@@ -223,6 +233,7 @@ func (h *instance) lead(t *term) error {
 		return nil
 	}
 
+	t.isUnstored = h.isUnstored
 	a, err := h.startAuthority(h.ctx, t)
 	if err != nil {
 		return err

@@ -51,6 +51,9 @@ func startHub(t testing.TB, cfg hub.Config) *hub.Hub {
 	if cfg.TTL == 0 {
 		cfg.TTL = testkit.TTL
 	}
+	if cfg.Dir == "" {
+		cfg.Dir = hub.InMemory
+	}
 	h, err := hub.Start(within(t), cfg)
 	if err != nil {
 		t.Fatal(err)

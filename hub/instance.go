@@ -17,6 +17,7 @@ type instance struct {
 	urls       string // with passwords
 	prefix     string
 	formerNode uint64 // life of the node in this hub's previous process, which has ended; 0 if unknown
+	isUnstored bool   // see membership.Stamp.Unstored
 	log        *slog.Logger
 
 	server   *broker.Server // nil with Config.URLs

@@ -23,6 +23,8 @@ type term struct {
 	sessions []fsm.SessionInfo
 	multiHub bool          // another hub may take over
 	server   *ledgerServer // nil without a ledger
+
+	isUnstored bool // see membership.Stamp.Unstored
 }
 
 // termWithoutLedger returns the only term of a hub that has no ledger. Nothing outlives it.
@@ -49,6 +51,7 @@ func (t *term) stamp(arrived time.Time) membership.Stamp {
 	}
 
 	st.Began, st.Level = t.began, uint8(t.server.appliedLevel.Load())
+	st.Unstored = t.isUnstored
 	if stats := t.server.ledger.Stats(); stats.Writer { // a hub that was just deposed has records of a later term
 		st.Stored = stats.Now
 	}

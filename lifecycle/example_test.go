@@ -16,7 +16,7 @@ func ExampleSubscribe() {
 		Durable: true,
 		On:      func(_ context.Context, _ *distgear.Run, item string) (string, error) { return item, nil },
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{order}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -84,7 +84,7 @@ func ExampleRepair() {
 			return false, errors.New("the mail server is down")
 		},
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{mail}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{mail}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func ExampleEveryWith() {
 		Durable: true,
 		On:      func(_ context.Context, _ *distgear.Run, what string) (string, error) { return "saved " + what, nil },
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{backup}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{backup}})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func ExampleRun() {
 		Durable: true,
 		On:      func(_ context.Context, _ *distgear.Run, what string) (string, error) { return "saved " + what, nil },
 	}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{backup}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{backup}})
 	if err != nil {
 		log.Fatal(err)
 	}

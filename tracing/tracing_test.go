@@ -1,6 +1,7 @@
 package tracing_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,7 @@ func (w *world) join(cfg distgear.Config, handlers ...distgear.Handler) *distgea
 		cfg.Tracer = tracing.New(w.provider)
 	}
 
+	cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 	n := must(distgear.Join(w.t.Context(), cfg))
 	w.t.Cleanup(func() { _ = n.Leave(context.Background()) })
 	return n

@@ -100,7 +100,7 @@ func sum(a, b *distgear.Step[int64]) (int64, error) {
 }
 
 func gearConfig(name cluster.NodeName) distgear.Config {
-	return distgear.Config{Name: name, Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	return distgear.Config{Name: name, Dir: distgear.InMemory, Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 }
 
 // gearRole returns a DistGear process for a row about commands, plans or memory.

@@ -1,6 +1,7 @@
 package sides
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -88,7 +89,7 @@ func sharedHub(sp spec) (*role, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	h, err := hub.Start(ctx, hub.Config{
-		URLs: sp.URL, Listen: listen, Name: sp.Name, Route: sp.Route, Peers: sp.Peers, Dir: sp.Dir, Logger: log,
+		URLs: sp.URL, Listen: listen, Name: sp.Name, Route: sp.Route, Peers: sp.Peers, Dir: cmp.Or(sp.Dir, hub.InMemory), Logger: log,
 	})
 	if err != nil {
 		return nil, err

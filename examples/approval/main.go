@@ -2,7 +2,8 @@
 // durable event that waits for a decision; meanwhile it is on no node, and whatever is killed and
 // started again, it goes on when the decision comes.
 //
-//	approval desks-7 lamps-8             one process: it raises two purchases, and reads decisions from its
+//	DISTGEAR_DIR=data approval desks-7 lamps-8
+//	                                     one process: it raises two purchases, and reads decisions from its
 //	                                     standard input: "desks-7 yes ann" or "lamps-8 no bob too dear"
 //
 //	DISTGEAR_SERVE=127.0.0.1:4222 DISTGEAR_DIR=ledger approval -serve

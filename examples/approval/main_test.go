@@ -43,6 +43,7 @@ func bought(t *testing.T, dir string, want ...string) {
 func TestAlone(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("DISTGEAR_HUB", "")
+	t.Setenv("DISTGEAR_DIR", distgear.InMemory)
 
 	// In a bubble, the deadline cannot pass while the decisions are still being read.
 	synctest.Test(t, func(t *testing.T) {

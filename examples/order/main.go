@@ -2,7 +2,8 @@
 // an HTTP service, a thing reserved in the stock, which is a file, and a label for the carrier, which is
 // another. Whoever is killed meanwhile, an order ends with all three, or with none.
 //
-//	order desk-1 lamp-2 desk-3@Atlantis  one process: the shop, its bank, and three orders, the last of which
+//	DISTGEAR_DIR=:memory: order desk-1 lamp-2 desk-3@Atlantis
+//	                                     one process: the shop, its bank, and three orders, the last of which
 //	                                     cannot be delivered: it is paid back, and returned to the stock
 //
 //	distgear hub --dir ledger &          many processes: in a directory with the three lines of

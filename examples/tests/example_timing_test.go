@@ -22,7 +22,7 @@ func must(err error) {
 
 func Example_timing() {
 	ctx := context.Background()
-	n, err := distgear.Join(ctx, distgear.Config{})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory})
 	must(err)
 	defer n.Leave(ctx)
 	must(n.Handle(reindex))

@@ -36,7 +36,7 @@ var cart = &distgear.Event[[]string, []string]{
 
 func Example_cart() {
 	ctx := context.Background()
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{cart}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{cart}})
 	if err != nil {
 		log.Fatal(err)
 	}

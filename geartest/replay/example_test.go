@@ -24,7 +24,7 @@ func ExampleJournal_Check() {
 	}
 	v1, v2 := version(weigh, send), version(send, weigh)
 
-	n, err := distgear.Join(ctx, distgear.Config{Name: "hall", Handlers: []distgear.Handler{v1, weigh, send}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Name: "hall", Handlers: []distgear.Handler{v1, weigh, send}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -32,6 +32,7 @@ func (b *beater) followHistory(st Stamp) (lost bool) {
 	}
 	b.term, b.stored = st.Term, max(b.stored, st.Stored)
 	b.session.level.Store(uint32(st.Level))
+	b.session.isUnstored.Store(st.Unstored)
 	return lost
 }
 

@@ -40,6 +40,9 @@ type Stamp struct {
 
 	// Level is the cluster's feature level. It is 0 from a hub that knows no level above 7.
 	Level uint8 `json:"level,omitempty"`
+
+	// Unstored means that the ledger is only in memory, although the hub was not asked to keep it there.
+	Unstored bool `json:"unstored,omitempty"`
 }
 
 // StampAt stamps an answer of a hub.

@@ -74,6 +74,7 @@ type Session struct {
 	leaseEnd    atomic.Int64  // ns after start
 	ttl         atomic.Int64  // the hub's time-to-live, in ns
 	level       atomic.Uint32 // the latest Stamp.Level
+	isUnstored  atomic.Bool   // the latest Stamp.Unstored
 	view        lazyView
 	viewVersion atomic.Uint64 // of view, which this spares making
 	kindsRev    atomic.Uint64 // incremented by SetKinds
@@ -222,6 +223,9 @@ func (s *Session) TTL() time.Duration { return time.Duration(s.ttl.Load()) }
 
 // Level returns the cluster's feature level as of the last beat: see Stamp.Level.
 func (s *Session) Level() uint8 { return uint8(s.level.Load()) }
+
+// IsUnstored returns Stamp.Unstored as of the last beat.
+func (s *Session) IsUnstored() bool { return s.isUnstored.Load() }
 
 // Valid reports whether the lease is valid at a time, which must come from time.Now in this process.
 func (s *Session) Valid(now time.Time) bool { return int64(now.Sub(s.start)) < s.leaseEnd.Load() }

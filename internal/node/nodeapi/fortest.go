@@ -4,8 +4,9 @@ import "context"
 
 type forTestKey struct{}
 
-// ForTest returns a context for the Join of a test's node. If that node is alone, it ignores the directory that the
-// environment or distgear.yaml names: it would otherwise open the program's real data, and resume its runs.
+// ForTest returns a context for the Join of a test's node. Unless its Config has a Dir, that node works in memory. It
+// ignores the directory that the environment or distgear.yaml names: it would otherwise open the program's real
+// data, and resume its runs.
 func ForTest(ctx context.Context) context.Context {
 	return context.WithValue(ctx, forTestKey{}, true)
 }

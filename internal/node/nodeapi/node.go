@@ -66,6 +66,10 @@ type Node struct {
 	// a process that has a hub only to keep its data in a directory.
 	IsAlone bool
 
+	// IsUnstored reports whether the ledger is only in memory, although the user has not asked for that. It is nil
+	// if this node has asked for it.
+	IsUnstored func() bool
+
 	// ShortLived is set by the distgear command, before it uses the node. Such a node must not hold work back.
 	ShortLived bool
 

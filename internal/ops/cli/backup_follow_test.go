@@ -36,7 +36,7 @@ func TestNoteOpenWork_SaysWhatIsNotPaused(t *testing.T) {
 func TestResumeRestored_WaitsForTheOldNodes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	quiet := slog.New(slog.DiscardHandler)
-	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", TTL: 8 * time.Second, Logger: quiet})
+	h, err := hub.Start(t.Context(), hub.Config{Dir: hub.InMemory, Listen: "127.0.0.1:0", TTL: 8 * time.Second, Logger: quiet})
 	must.OK(t, err)
 	defer h.Close()
 	n, err := distgear.Join(t.Context(), distgear.Config{Hub: h.URL(), Logger: quiet})

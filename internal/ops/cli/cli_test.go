@@ -43,7 +43,7 @@ func serve(t testing.TB) (url, hub string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	n, err := distgear.Join(ctx, distgear.Config{
-		Cluster: "test", Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL, Labels: map[string]string{"zone": "a"}, Logger: slog.New(slog.DiscardHandler),
+		Cluster: "test", Name: "hub", Serve: "127.0.0.1:0", Dir: distgear.InMemory, TTL: testkit.TTL, Labels: map[string]string{"zone": "a"}, Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)

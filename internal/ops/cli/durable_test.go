@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -20,6 +21,7 @@ func TestParkedRuns(t *testing.T) {
 	join := func(cfg distgear.Config) (n *distgear.Node, leave func()) {
 		t.Helper()
 		cfg.Logger = slog.New(slog.DiscardHandler)
+		cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 		n, err := distgear.Join(t.Context(), cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -61,6 +61,10 @@ func (a *app) hubCmd() *cobra.Command {
 				a.PrintNote("waiting until two of the hubs %s are up", s.Peers)
 			}
 
+			if s.Dir == "" && resolved.Dir == "" {
+				s.Dir = defaultHubDir(cmp.Or(s.Cluster, resolved.Cluster, "default"), listen, cmp.Or(s.Peers, resolved.Peers))
+			}
+
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(s.Name), Cluster: s.Cluster, Serve: listen, Route: s.Route, Peers: s.Peers, Dir: s.Dir, Token: token, TTL: s.TTL, Logger: log,
 				MemoryBudget: cmp.Or(s.MemoryBudget, deprecated.MemoryBudget), ProgramMemory: s.ProgramMemory, RetainBytes: s.RetainBytes,

@@ -1,6 +1,7 @@
 package scrape
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -32,6 +33,7 @@ func must[T any](v T, err error) T {
 
 func join(t *testing.T, cfg distgear.Config) *distgear.Node {
 	cfg.Logger, cfg.TTL = slog.New(slog.DiscardHandler), testkit.TTL
+	cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 	n := must(distgear.Join(t.Context(), cfg))
 	t.Cleanup(func() { _ = n.Leave(context.Background()) })
 	nodeapi.Of(n).Meters.Enable()

@@ -36,7 +36,7 @@ type Schedule struct {
 // SetSchedule stores a schedule, replacing one of the same name. Its runs have the IDs NAME@TIME,
 // with the time in ms since 1970.
 func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
-	if err := c.cfg.CheckRaise(s.Kind); err != nil {
+	if err := errors.Join(c.cfg.CheckRaise(s.Kind), c.node.RequireStorage("schedule", s.Name)); err != nil {
 		return err
 	}
 

@@ -172,7 +172,7 @@ func (d *demo) run(ctx context.Context, o Options) error {
 	var err error
 	d.node, err = distgear.Join(ctx, distgear.Config{
 		Cluster: clusterName, Name: "hub", Serve: "127.0.0.1:0", Token: token, TTL: ttl, Labels: map[string]string{}, Logger: slog.New(slog.DiscardHandler),
-		TLS: noPath, Rights: noPath,
+		TLS: noPath, Rights: noPath, Dir: distgear.InMemory,
 	})
 	if err != nil {
 		return fmt.Errorf("starting a hub: %w", err)

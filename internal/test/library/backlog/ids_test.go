@@ -41,7 +41,7 @@ func TestLongID_ADeepChildHasLargeValues(t *testing.T) {
 
 	for _, server := range []string{"embedded", "external"} {
 		t.Run(server, func(t *testing.T) {
-			cfg := hub.Config{Listen: "127.0.0.1:0", TTL: testkit.TTL, Logger: testcluster.Quiet()}
+			cfg := hub.Config{Listen: "127.0.0.1:0", Dir: hub.InMemory, TTL: testkit.TTL, Logger: testcluster.Quiet()}
 			if server == "external" {
 				cfg.Listen, cfg.URLs = "", testnats.Start(t, fmt.Sprintf("jetstream { store_dir: %q }", t.TempDir())).ClientURL()
 			}

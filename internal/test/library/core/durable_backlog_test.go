@@ -102,7 +102,7 @@ func TestBacklog_OneEventStarvesNoOther(t *testing.T) {
 			}}
 			deliver, signUp := oneStep("deliver", post, distgear.Any()), countdown()
 
-			n, err := distgear.Join(t.Context(), distgear.Config{Handlers: []distgear.Handler{post, deliver, signUp}, Logger: slog.New(slog.DiscardHandler)})
+			n, err := distgear.Join(t.Context(), distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{post, deliver, signUp}, Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}

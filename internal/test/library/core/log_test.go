@@ -37,7 +37,7 @@ func TestLogger_LinesCarryRunAndStep(t *testing.T) {
 	}}
 
 	ctx := t.Context()
-	n, err := distgear.Join(ctx, distgear.Config{Logger: log, Handlers: []distgear.Handler{mount, inner, outer}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Logger: log, Handlers: []distgear.Handler{mount, inner, outer}})
 	if err != nil {
 		t.Fatal(err)
 	}

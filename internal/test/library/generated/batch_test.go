@@ -1,6 +1,7 @@
 package generated
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -152,6 +153,7 @@ func (b *batch) startCluster(faults []fault) (stop func()) {
 func (b *batch) join(cfg distgear.Config) *distgear.Node {
 	cfg.Logger = testcluster.Quiet()
 	b.network.Attach(&cfg)
+	cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 	n, err := distgear.Join(b.ctx, cfg)
 	if err != nil {
 		b.test.Fatalf("joining as %s: %v", cfg.Name, err)

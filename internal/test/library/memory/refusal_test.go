@@ -38,7 +38,7 @@ type pressedHub struct {
 
 func startPressedHub(t *testing.T) *pressedHub {
 	quiet := slog.New(slog.DiscardHandler)
-	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", TTL: testkit.TTL, Logger: quiet})
+	h, err := hub.Start(t.Context(), hub.Config{Dir: hub.InMemory, Listen: "127.0.0.1:0", TTL: testkit.TTL, Logger: quiet})
 	must.OK(t, err)
 	t.Cleanup(h.Close)
 	conn, err := broker.Dial(t.Context(), broker.ConnConfig{Server: hubapi.Of(h).Server(), Logger: quiet})

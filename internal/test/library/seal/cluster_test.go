@@ -1,6 +1,7 @@
 package seal_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -122,6 +123,7 @@ func (b *bed) wantSecret(canary string) {
 func (b *bed) start(cfg distgear.Config) *distgear.Node {
 	b.t.Helper()
 	cfg.NoDirect, cfg.Logger = true, slog.New(slog.NewTextHandler(b.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 	n, err := distgear.Join(b.ctx, cfg)
 	must.OK(b.t, err)
 	b.t.Cleanup(func() { b.leave(n) })

@@ -20,7 +20,7 @@ func Example() {
 		}
 		return "paid", r.Label("stage", "paid")
 	}}
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{order}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -191,7 +191,7 @@ func TestBadSchedulesAreRefused(t *testing.T) {
 func TestANodeThatIsAloneLeavesDuringAScheduledRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(time.Hour)
-		n, err := distgear.Join(t.Context(), distgear.Config{})
+		n, err := distgear.Join(t.Context(), distgear.Config{Dir: distgear.InMemory})
 		must.OK(t, err)
 		must.OK(t, n.Handle(w.handlers...))
 		w.start(n).every(t, schedule.Config{Overlap: schedule.Skip})

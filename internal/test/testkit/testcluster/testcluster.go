@@ -11,6 +11,7 @@ package testcluster
 import (
 	"cmp"
 	"context"
+	"os"
 	"testing"
 	"time"
 
@@ -76,9 +77,10 @@ func Hubs(t testing.TB, hubs geartest.Hubs) *geartest.HubProcesses {
 }
 
 // Join starts one node, which leaves when the test ends. If the node hosts a hub, a zero TTL means
-// testkit.TTL.
+// testkit.TTL. An empty Dir means [distgear.InMemory].
 func Join(t testing.TB, cfg distgear.Config) *distgear.Node {
 	t.Helper()
+	cfg.Dir = cmp.Or(cfg.Dir, os.Getenv("DISTGEAR_DIR"), distgear.InMemory)
 	if cfg.Serve != "" {
 		cfg.TTL = cmp.Or(cfg.TTL, testkit.TTL)
 	}

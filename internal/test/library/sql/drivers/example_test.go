@@ -44,7 +44,7 @@ func runShop(ctx context.Context, file string) error {
 	}
 	defer db.Close()
 
-	n, err := distgear.Join(ctx, distgear.Config{Handlers: []distgear.Handler{Order}})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory, Handlers: []distgear.Handler{Order}})
 	if err != nil {
 		return err
 	}

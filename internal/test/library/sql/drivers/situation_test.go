@@ -33,7 +33,7 @@ func TestSituation_JobInATransaction(t *testing.T) {
 		return true, err
 	}}
 
-	n, err := distgear.Join(ctx, distgear.Config{})
+	n, err := distgear.Join(ctx, distgear.Config{Dir: distgear.InMemory})
 	check(t, err)
 	defer func() { check(t, n.Leave(ctx)) }()
 	box, err := outbox.Open(ctx, n, db)
