@@ -27,7 +27,6 @@ declare -A watched=(
 	[bulk]='internal/base/disk internal/machine/table internal/ledger/statefile examples/wordcount internal/test/compat internal/test/library/long/large* internal/test/library/seal/keys*'
 	[fuzz]='*fuzz*'
 	[bench]='bench/*.go bench/go.*'
-	[releases]='internal/program/toolchain internal/program/patch internal/test/programs/survey internal/woven/_src/cmd'
 	[arm64]='*arm64* internal/woven/asm internal/woven/_src/cmd'
 	[cross]='internal/program/build internal/program/bundle internal/program/toolchain/prepare.go internal/program/toolchain/toolchain.go'
 	[vuln]='*go.sum'

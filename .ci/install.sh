@@ -86,16 +86,3 @@ need_rivals() { # the servers that bench/ measures beside DistGear, and starts o
 
 # The linter refuses a module that needs a later Go than it was built with, so a packaged build will not do.
 need_linter() { build_tool github.com/golangci/golangci-lint/v2/cmd/golangci-lint; }
-
-goroot_of() { # goroot_of RELEASE: fetches a name for GOTOOLCHAIN or conda:VERSION, or takes an absolute path, and prints its GOROOT
-	local prefix
-	case $1 in
-	/*) GOROOT=$1 GOTOOLCHAIN=local "$1/bin/go" -C / env GOROOT ;;
-	conda:*)
-		prefix=$cache/conda-${1#conda:}
-		conda_install "$prefix" go/bin/go "go-nocgo=${1#conda:}" || return
-		goroot_of "$(realpath "$prefix/go")"
-		;;
-	*) GOTOOLCHAIN=$1 go -C / env GOROOT ;;
-	esac
-}

@@ -235,24 +235,8 @@ step_machines() { # run -hosts with a real sshd, in network namespaces; and buil
 	fi
 }
 
-# For a release, copies also run with other releases of Go and on arm64, and read the kept state there.
+# For a release, copies also run on arm64, and read the kept state there.
 sample="Programs|Verify|Race|Finding_.*|IndirectEffects$(for_release '|Copies_Upgrades.*|Copies_StoredValuesMeanTheSame')"
-
-step_releases() { # a sample of the corpus with other supported releases of Go
-	local release goroot
-	for release in ${DISTGEAR_RELEASES:-conda:1.25 $(for_release conda:1.26)}; do
-		if ! goroot=$(goroot_of "$release"); then
-			not_checked "$release" "this release of Go is not available here"
-			continue
-		fi
-
-		echo "$release:"
-		go_test -run '^TestRelease_' ./internal/test/programs/survey -goroot "$goroot"
-		go_test -timeout 20m -run "^Test($sample|Placement_.*|Barriers_.*)\$" $conformance -release "$goroot"
-		# Survival is on only for releases with which the whole corpus moves.
-		go_test -timeout 20m -run "^TestMoving\$$(for_release /.)" $conformance -release "$goroot"
-	done
-}
 
 step_arm64() { # a sample of the corpus under qemu, where a run takes ten times as long
 	if need_qemu; then

@@ -40,7 +40,7 @@ type LimitedLink interface {
 // result. So a release or an architecture is added here only when it has passed the conformance suite in
 // protocol.ModeMoves.
 func WhyNoSurvival(goVersion, arch string, modes []string) string {
-	passed := []string{"go1.25", "go1.26", "go1.27"}
+	passed := []string{"go1.27"}
 
 	release, _, _ := strings.Cut(goVersion, " ") // experiments may follow
 	switch {

@@ -12,13 +12,13 @@ import (
 
 func TestWhyNoSurvival(t *testing.T) {
 	for _, c := range []struct{ version, arch, mode, want string }{
-		{"go1.25.0", "amd64", "", ""},
-		{"go1.26.8 X:jsonv2", "amd64", protocol.ModeVerify, ""},
+		{"go1.27.0", "amd64", "", ""},
+		{"go1.27.5 X:jsonv2", "amd64", protocol.ModeVerify, ""},
 		{"go1.27.3-X:simd", "amd64", "", ""},
 		{"go1.28rc1", "amd64", "", "is of go1.28rc1"},
 		{"devel go1.27-abcdef", "amd64", "", "is of devel"},
-		{"go1.26.8", "arm64", "", "is for arm64"},
-		{"go1.26.8", "amd64", protocol.ModeRace, "-race"},
+		{"go1.27.5", "arm64", "", "is for arm64"},
+		{"go1.27.5", "amd64", protocol.ModeRace, "-race"},
 	} {
 		if got := WhyNoSurvival(c.version, c.arch, []string{c.mode}); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)

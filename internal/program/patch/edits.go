@@ -171,14 +171,6 @@ func Forward(typeName, where, run string, except ...string) Edit {
 	})
 }
 
-// Optional lets an edit fail, for something that only some releases have.
-func Optional(edit Edit) Edit {
-	return func(s *source) error {
-		_ = edit(s)
-		return nil
-	}
-}
-
 func each(functions []string, change func(*file, *ast.FuncDecl) error) Edit {
 	return func(s *source) error {
 		var faults []error

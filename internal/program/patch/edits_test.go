@@ -84,11 +84,6 @@ func TestEdits(t *testing.T) {
 			"func (t T) F(a int) (x, y []byte) { if place := t.owner; place != 0 { t, a := t, a; var result0 []byte; var result1 []byte; " +
 				"run(place, func() { result0, result1 = t.F(a) }); return result0, result1 }; return }",
 		},
-		{
-			"Optional changes what is there", Optional(Wrap("gone", "f")),
-			"func f() {}",
-			"func fNative() {}",
-		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			changed, err := apply(t, map[string]string{"p.go": test.before}, test.edit)
@@ -112,7 +107,7 @@ func TestEdits(t *testing.T) {
 
 func TestEdits_ReportEveryMissingName(t *testing.T) {
 	const text = "type T struct{ a int }\ntype N int\nfunc (T) New() {}\nfunc f(a int) { g() }\nfunc added()"
-	edits := []Edit{Wrap("f"), Optional(Wrap("gone"))} // these succeed
+	edits := []Edit{Wrap("f")} // this one succeeds
 	var want []string
 	for _, test := range []struct {
 		edit  Edit

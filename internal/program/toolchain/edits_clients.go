@@ -16,7 +16,6 @@ func withClientEdits(edits map[string][]patch.Edit) map[string][]patch.Edit {
 	// CancelRequest finds a request by its address, which home's copy does not have.
 	add("net/http",
 		patch.Wrap("Transport.roundTrip", "Transport.RegisterProtocol", "setRequestCancel"),
-		patch.Optional(patch.Redirect("http2registerHTTPSProtocol", "RegisterProtocol", "RegisterProtocolNative")), // before Go 1.27
 		patch.AtStart("Transport.CancelRequest", "$0 = $0.dgWithOwnRequests()"),
 		patch.Forward("Transport", "$0.dgPlace()", "dgCall", "RoundTrip", "CancelRequest", "RegisterProtocol"))
 

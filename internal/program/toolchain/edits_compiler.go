@@ -9,9 +9,9 @@ func compilerEdits() map[string][]patch.Edit {
 
 	return map[string][]patch.Edit{
 		"cmd/compile/internal/ir": {
-			useOrigin("staticValue1"), useOrigin("ReassignOracle.staticValue1"), patch.Optional(useOrigin("ReassignOracle.FuncAssignments")),
+			useOrigin("staticValue1"), useOrigin("ReassignOracle.staticValue1"), useOrigin("ReassignOracle.FuncAssignments"),
 		},
-		"cmd/compile/internal/devirtualize": {patch.Optional(useOrigin("concreteType1"))},
+		"cmd/compile/internal/devirtualize": {useOrigin("concreteType1")},
 
 		"cmd/compile/internal/ssagen": {
 			patch.Redirect("genssa", "SSAGenValue", "dgGenValue"),
@@ -22,7 +22,7 @@ func compilerEdits() map[string][]patch.Edit {
 			patch.Wrap("findIntrinsic", "state.insertPhis"),
 
 			// Every allocation must pass runtime.mallocgc, which records its type.
-			patch.Optional(patch.AtStart("state.sizeSpecializedMallocEnabled", "return false")),
+			patch.AtStart("state.sizeSpecializedMallocEnabled", "return false"),
 		},
 		"cmd/asm/internal/asm": {
 			patch.AtStart("Parser.instruction", "$1, $2, $4 = $0.dgRewrite($1, $2, $4)"),
@@ -40,7 +40,7 @@ func compilerEdits() map[string][]patch.Edit {
 		"cmd/asm/internal/lex":             {patch.Redirect("Input.ifdef", "macroName", "dgConditionName")},
 		"cmd/compile/internal/ssa":         {patch.AtStart("writebarrier", "dgInsertBarriers($1)")},
 		"cmd/compile/internal/liveness":    {patch.Wrap("Liveness.markUnsafePoints")},
-		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks"), patch.Optional(useOrigin("escape.call"))},
+		"cmd/compile/internal/escape":      {patch.Wrap("batch.paramTag", "parseLeaks"), useOrigin("escape.call")},
 		"cmd/compile/internal/staticdata":  {patch.AtStart("FuncLinksym", "dgNoteValue($1); DGFunctionValues.Store($1, nil)")},
 		"cmd/compile/internal/walk":        {patch.Wrap("walkAssign", "walkRange", "walkSend", "walkClosure", "walkMethodValue", "dataWordFuncName"), patch.AtStart("Walk", "dgBeforeWalk($1)"), patch.AtStart("walkMakeMap", "dgBeforeMakeMap($1)")},
 		"cmd/compile/internal/reflectdata": {patch.AfterVar("dcommontype", "tflag", "tflag = dgTypeFlags(t)")},

@@ -76,7 +76,6 @@ func libraryEdits() map[string][]patch.Edit {
 			patch.AtStart("cancelCtx.cancel", "if $1 { $0.dgCatchUp() }"), // the program's own cancellation, which may come second
 			patch.AtStart("timerCtx.cancel", "if $1 { $0.dgCatchUp() }"),
 			patch.AtStart("removeChild", "if dgIsUnregistered($2) { return }"),
-			patch.AtStart("Cause", "dgBeforeCause($1)"),
 		},
 		"log": {patch.BeforeCall("Logger.output", "Lock", "if handler := $0.dgSafeHandler(); handler != nil { _, err := handler.Write(*buf); return err }")},
 
@@ -85,12 +84,11 @@ func libraryEdits() map[string][]patch.Edit {
 		"unique":    {patch.Wrap("Make")},
 		"net":       {patch.Wrap("netFD.accept", "netFD.dup")},
 
-		"hash/maphash":            {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
-		"crypto/x509":             {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
-		"crypto/internal/sysrand": {patch.AtStart("Read", "defer dgNoteDraw($1)")},
+		"hash/maphash": {patch.AtStart("Comparable", "dgBeforeHash($2)"), patch.AtStart("WriteComparable", "dgBeforeHash($2)")},
+		"crypto/x509":  {patch.AtStart("SetFallbackRoots", `dgOnlyThisProcess("x509.SetFallbackRoots")`)},
 		"crypto/internal/fips140/drbg": {
 			patch.AtStart("Read", "defer dgNoteDraw($1)"),
-			patch.Optional(patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`)),
+			patch.AtStart("SetTestingReader", `if $1 != nil { dgOnlyThisProcess("cryptotest.SetGlobalRandom") }`),
 		},
 	}))))
 }
@@ -119,8 +117,8 @@ func mapEdits() []patch.Edit {
 func runtimeEdits() []patch.Edit {
 	return []patch.Edit{
 		// Start and end.
-		patch.BeforeCall("schedinit", "alginit|AlgInit", "dgHashKey = 1"),
-		patch.AfterCall("schedinit", "alginit|AlgInit", "dgHashKey = 0"),
+		patch.BeforeCall("schedinit", "AlgInit", "dgHashKey = 1"),
+		patch.AfterCall("schedinit", "AlgInit", "dgHashKey = 0"),
 		patch.Wrap("bootstrapRand"),
 		patch.AtStart("mallocinit", "dgReserveMappings()"),
 		patch.Redirect("main", "doInit", "dgInit"),
@@ -247,22 +245,4 @@ func writesThrough(function, pointer string) patch.Edit {
 // writes puts barriers around a function that writes the memory at extent: an address and a size.
 func writes(function, extent string) patch.Edit {
 	return patch.AtStart(function, "dgBeforeRange("+extent+"); defer DGAfterRange("+extent+")")
-}
-
-// A renaming is a name that the added files use, and that was another before some release.
-//
-// Renamings serve only releases that are older than the one in go.mod. An editor shows the added
-// files as they are written, so a difference between later releases needs files with build tags.
-type renaming struct{ since, now, before string }
-
-func renamings() []renaming {
-	return []renaming{
-		{"go1.26", "abi.MapType", "abi.SwissMapType"},
-		{"go1.26", `"internal/runtime/syscall/linux"`, `linux "internal/runtime/syscall"`},
-	}
-}
-
-// formerExperiments lists the build tags behind which an earlier release has what is now the rule.
-func formerExperiments() []string {
-	return []string{"goexperiment.swissmap", "goexperiment.synchashtriemap"}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // oldestRelease is the first release of Go that the edits fit.
-const oldestRelease = "go1.25"
+const oldestRelease = "go1.27"
 
 // readyFile marks a woven GOROOT that is complete.
 const readyFile = "READY"
@@ -85,7 +85,7 @@ func (t *Toolchain) supported() error {
 		return fmt.Errorf("a program for many processes is built on Linux or macOS, for Linux on amd64 or arm64; this is %s for %s/%s", t.hostOS, t.targetOS, t.Arch)
 	}
 	if version.Compare(t.Version, oldestRelease) < 0 {
-		return fmt.Errorf("%s is not supported: DistGear needs %s or later", t.Version, oldestRelease)
+		return fmt.Errorf("%s is not supported: DistGear needs %s or later: update Go, or set GOTOOLCHAIN=%[2]s.0", t.Version, oldestRelease)
 	}
 	return nil
 }

@@ -42,8 +42,8 @@ package sync: func Mutex.LockSoon is new, and its replacement is missing`)
 
 func TestPrepare_RefusesOldReleasesAndOtherSystems(t *testing.T) {
 	for _, test := range []struct{ version, host, target, arch, want string }{
-		{"go1.24.13", "linux", "linux", "amd64", "go1.24.13 is not supported: DistGear needs go1.25 or later"},
-		{"go1.9", "linux", "linux", "arm64", "go1.9 is not supported: DistGear needs go1.25 or later"},
+		{"go1.26.8", "linux", "linux", "amd64", "go1.26.8 is not supported: DistGear needs go1.27 or later: update Go, or set GOTOOLCHAIN=go1.27.0"},
+		{"go1.9", "linux", "linux", "arm64", "go1.9 is not supported: DistGear needs go1.27 or later: update Go, or set GOTOOLCHAIN=go1.27.0"},
 		{"go1.26.0", "windows", "linux", "arm64", "this is windows for linux/arm64"},
 		{"go1.26.0", "linux", "windows", "amd64", "this is linux for windows/amd64"},
 		{"go1.26.0", "linux", "linux", "386", "this is linux for linux/386"},

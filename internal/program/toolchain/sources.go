@@ -1,14 +1,12 @@
 package toolchain
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"go/build"
-	"go/version"
 	"maps"
 	"path"
 	"path/filepath"
@@ -72,17 +70,8 @@ func digest(edits []byte, all files) string {
 
 // weave returns the added files together with those of Go that the edits change.
 func (t *Toolchain) weave(all files, edits map[string][]patch.Edit) (files, error) {
-	for _, renamed := range renamings() {
-		if version.Compare(version.Lang(t.Version), renamed.since) < 0 {
-			for name, text := range all {
-				all[name] = bytes.ReplaceAll(text, []byte(renamed.now), []byte(renamed.before))
-			}
-		}
-	}
-
 	target := build.Default
 	target.GOOS, target.GOARCH = "linux", t.Arch
-	target.ToolTags = slices.Concat(target.ToolTags, formerExperiments())
 
 	var faults []error
 	for _, pkg := range slices.Sorted(maps.Keys(edits)) {

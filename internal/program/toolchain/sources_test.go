@@ -14,10 +14,8 @@ import (
 func TestDigests_CoverAllCodeThatMakesTheirEdits(t *testing.T) {
 	declarations := readDeclarations(t)
 	for root, text := range map[string][]byte{
-		"compilerEdits":     editsText(isCompilerEdits),
-		"libraryEdits":      editsText(isLibraryEdits),
-		"renamings":         editsText(isLibraryEdits),
-		"formerExperiments": editsText(isLibraryEdits),
+		"compilerEdits": editsText(isCompilerEdits),
+		"libraryEdits":  editsText(isLibraryEdits),
 	} {
 		if len(declarations[root]) == 0 {
 			t.Fatalf("%s is not declared", root)

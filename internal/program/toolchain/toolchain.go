@@ -32,7 +32,7 @@ const EnvCache = "DISTGEAR_CACHE"
 
 // Toolchain is one installation of Go.
 type Toolchain struct {
-	Version   string // such as "go1.26.8"
+	Version   string // such as "go1.27.5"
 	Root      string // the user's GOROOT
 	Arch      string // the GOARCH that programs are built for
 	Cache     string // the folder for all that is derived from this installation

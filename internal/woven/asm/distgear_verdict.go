@@ -3,8 +3,7 @@
 //	verdict, ok := asm.DGJudge(frameSize, lines)
 //
 // Its files are added to the package of the same name in Go's assembler, so their package-level
-// names have the prefix of added files. They are no package of their own there, because Go 1.25 does
-// not find a folder that only an overlay has.
+// names have the prefix of added files.
 //
 // A verdict errs only on the safe side. The analysis knows a list of instructions, and any other
 // instruction may write anything that the function is given. It assumes only that the function does

@@ -92,7 +92,6 @@ var table = []struct {
 	// Clients, and the objects behind which their connections lie.
 	{"net/http.Transport", Row{Client: true, Finding: Pool, Service: "an http.Transport", NoSettings: true}},
 	{"net/http.dgSource", Row{Client: true}},
-	{"net/http.http2clientConnPool", Row{Client: true}},
 	{"net/http/internal/http2.clientConnPool", Row{Client: true}},
 	{"database/sql.DB", Row{Client: true, Finding: Pool, Service: "an sql.DB", Field: Handler, NoSettings: true}},
 	{"database/sql.Conn", Row{Client: true}},

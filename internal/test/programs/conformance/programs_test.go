@@ -53,7 +53,7 @@ func TestPrograms(t *testing.T) {
 	}
 	if *release != "" { // more of what depends on the compiler and the library
 		names = append(names, strings.Fields("accept afterfunc atomickinds chacha closing filehandover finalizer garbage goexit hashseeds inits iterators"+
-			" databases httpclients homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples oldtimers pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect")...)
+			" databases httpclients homebound lazytables linknames vectoredreads kernelwrites mapclone mapgrowth maptuples pagedkeys pagedlinks pagedmodel pagedparts rwmutex signals syncmap uniques writeloops writereflect")...)
 	}
 	if *arm64 { // it maps files; see testdata/qemu.sh
 		names[slices.Index(names, "homesfiles")] = "lazycopies"

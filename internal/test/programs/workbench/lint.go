@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"go/version"
 	"io"
 	"io/fs"
 	"maps"
@@ -65,9 +64,7 @@ type linter struct {
 func (l linter) packages(keep func(name string) bool) []string {
 	found := map[string]bool{}
 	for name, source := range ourFiles(l.repository) {
-		// A later release may have a package that this one lacks.
-		isForLater := strings.HasSuffix(name, "_go127.go") && version.Compare(version.Lang(l.tools.Version), "go1.27") < 0
-		if strings.HasPrefix(source, addedDir) && keep(name) && !isForLater {
+		if strings.HasPrefix(source, addedDir) && keep(name) {
 			found[path.Dir(name)] = true
 		}
 	}

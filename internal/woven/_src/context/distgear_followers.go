@@ -107,13 +107,6 @@ func (c *cancelCtx) dgInheritFollower(parent Context) {
 	}
 }
 
-// dgBeforeCause is for Go 1.25, whose Cause does not call Err first.
-func dgBeforeCause(ctx Context) {
-	if c := dgNearest(ctx); c != nil {
-		c.dgCatchUp()
-	}
-}
-
 // dgIsUnregistered reports whether a child is unknown to its parent.
 func dgIsUnregistered(child canceler) bool {
 	var follower *dgFollower

@@ -261,7 +261,8 @@ var dgHashKey uint64
 // dgChooseHashAgain follows a change of the processor's features. No map has an entry yet.
 func dgChooseHashAgain() {
 	dgHashKey = 1
-	dgInitHash()
+	maps.UseAeshash = false
+	maps.AlgInit() // it chooses the function by the features, and draws the key
 	dgHashKey = 0
 }
 

@@ -55,7 +55,7 @@ func init() {
 		// Like Go's own barrier it loses the link register and those of the linker's trampolines.
 		barrier.reg = regInfo{inputs: opcodeTable[OpARM64LoweredNilCheck].reg.inputs, clobbers: opcodeTable[OpARM64LoweredWB].reg.clobbers}
 		if !dgLosesVectors {
-			barrier.reg.clobbers = dgWithout(barrier.reg.clobbers, fpRegMaskARM64)
+			barrier.reg.clobbers = barrier.reg.clobbers.minus(fpRegMaskARM64)
 		}
 	} else {
 		barrier.reg, barrier.needIntTemp = regInfo{inputs: opcodeTable[OpAMD64LoweredNilCheck].reg.inputs}, true

@@ -5,8 +5,6 @@ package staticdata
 //
 // The list in distgear_linknames.go names what is known to work. Everything else in the runtime counts as
 // unseen, so a function that a later release of Go adds is safe before anybody has looked at it.
-//
-// It is no package of its own, because Go 1.25 does not find a folder that only an overlay has.
 
 import (
 	"cmp"

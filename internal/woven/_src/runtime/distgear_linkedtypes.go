@@ -1,12 +1,10 @@
-//go:build !go1.27
-
 package runtime
 
 import "internal/abi"
 
 // DGEachLinkedType visits the types without a name that package reflect can find. Each named type has its pointer there.
 func DGEachLinkedType(visit func(*abi.Type)) {
-	for _, offset := range firstmoduledata.typelinks {
-		visit((*abi.Type)(add(nil, firstmoduledata.types+uintptr(offset))))
+	for _, t := range moduleTypelinks(&firstmoduledata) {
+		visit(t)
 	}
 }

@@ -1,8 +1,4 @@
-//go:build go1.27
-
 package http2
-
-// This is net/http/distgear_closed_go126.go, for the releases that have HTTP/2 in a package of its own.
 
 import (
 	"bufio"

@@ -1,7 +1,0 @@
-//go:build goexperiment.simd && !go1.27
-
-package main
-
-import "simd/archsimd"
-
-func move(to, from *[16]uint8) { archsimd.LoadUint8x16(from).Store(to) }
