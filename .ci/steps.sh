@@ -170,7 +170,12 @@ race_affected() { # at plain length: the changed packages; then, while there is 
 
 	# The first batch runs whatever the time, so that the backlog cannot starve. The time is checked
 	# only between batches, because an interrupted test would leave its processes behind.
-	race_plain "${required[@]}" "${optional[@]:0:batch}"
+	while ((${#required[@]} > batch)) && ! is_past_cutoff; do
+		race_plain "${required[@]:0:batch}"
+		required=("${required[@]:batch}")
+	done
+	optional=("${required[@]:batch}" "${optional[@]}") # those that the cutoff has left
+	race_plain "${required[@]:0:batch}" "${optional[@]:0:batch}"
 	optional=("${optional[@]:batch}")
 	while ((${#optional[@]} > 0 && SECONDS < limit - 180)); do
 		race_plain "${optional[@]:0:batch}"

@@ -205,6 +205,19 @@ func TestCheck_FullCompilesOneToolchainAtATime(t *testing.T) {
 	c.expectAllSteps("if two steps are slow", "--full")
 }
 
+// A landing that is past its cutoff names the due steps that it has not run, and the next landing runs them.
+func TestCheck_EndsInTimeOnANewMachine(t *testing.T) {
+	t.Parallel()
+	c := newCheckedTree(t)
+	c.env = []string{"DISTGEAR_CUTOFF=0"}
+	if inTurn := c.expectDue("without time"); inTurn != "" {
+		t.Errorf("the step %s has run after the cutoff", inTurn)
+	}
+
+	c.env = nil
+	c.expectAllSteps("with time")
+}
+
 func TestCheck_RepeatsAnIncompleteStep(t *testing.T) {
 	t.Parallel()
 	c := newCheckedTree(t)
