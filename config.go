@@ -1,7 +1,6 @@
 package distgear
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -105,9 +104,6 @@ type Config struct {
 	// whichever is least.
 	MemoryBudget int64
 
-	// MapMemory is the earlier name of MemoryBudget. It applies if that is zero.
-	MapMemory int64
-
 	// ProgramMemory is how many bytes of the shared memory of all unchanged programs a hosted hub keeps in
 	// its own memory. The rest is in a file in Dir, or in a temporary one. Durable runs are on disk anyway,
 	// and cache a quarter as much in addition. Zero means a quarter of the memory, found as for MemoryBudget.
@@ -162,7 +158,7 @@ func (c *Config) fill() error {
 		Credentials:   c.Credentials,
 		Labels:        c.Labels,
 		TTL:           c.TTL,
-		MemoryBudget:  cmp.Or(c.MemoryBudget, c.MapMemory),
+		MemoryBudget:  c.MemoryBudget,
 		ProgramMemory: c.ProgramMemory,
 		RetainBytes:   c.RetainBytes,
 		TLS:           c.TLS,

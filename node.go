@@ -33,7 +33,7 @@ import (
 
 const (
 	// Version is the version of this library.
-	Version = "0.4.0"
+	Version = "0.5.0"
 
 	// MaxPayload is the maximum size of an encoded input or result of a call, or of an event that is not durable,
 	// in bytes. Those of steps, tasks and durable events may have 64 MiB.

@@ -1,4 +1,4 @@
-# In the root of the repository: docker build -f deploy/Dockerfile -t distgear:0.4.0 .
+# In the root of the repository: docker build -f deploy/Dockerfile -t distgear:0.5.0 .
 FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

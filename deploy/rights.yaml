@@ -8,7 +8,7 @@ admin:
 prometheus: # with `--node prometheus`. Hubs of 0.3.0 do not know this right
   may: metrics
   certificate: prometheus
-backup: # with `--node backup`. Hubs of 0.4.0 do not know this right
+backup: # with `--node backup`
   may: backup
   certificate: backup
 app:

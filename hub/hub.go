@@ -118,9 +118,6 @@ type Config struct {
 	// whichever is least.
 	MemoryBudget int64
 
-	// MapMemory is the earlier name of MemoryBudget. It applies if that is zero.
-	MapMemory int64
-
 	// RetainBytes is how many bytes the durable runs and tasks that have ended may take, compressed. Beyond
 	// that the hub refuses new ones until old ones expire; without Dir it first drops those whose IDs were
 	// generated. Zero means a third of the free disk, which is also the most; without Dir, a sixteenth of the memory.
@@ -270,9 +267,6 @@ func (cfg *Config) check() error {
 	}
 	if cfg.MemoryBudget < 0 {
 		faults = append(faults, fmt.Errorf("MemoryBudget %d is negative", cfg.MemoryBudget))
-	}
-	if cfg.MapMemory < 0 {
-		faults = append(faults, fmt.Errorf("MapMemory %d is negative", cfg.MapMemory))
 	}
 
 	switch {

@@ -44,7 +44,7 @@ func (cfg *Config) stateConfig() fsm.Config {
 	state := fsm.Config{ProgramMemory: max(cfg.programMemory()/durableCacheShare, 1), RetainBytes: cfg.roomForEnded()}
 	if cfg.Dir != "" {
 		state.Engine = statefile.New(cfg.Dir)
-		state.Memory = cmp.Or(cfg.MemoryBudget, cfg.MapMemory, memoryLimit()/budgetShare)
+		state.Memory = cmp.Or(cfg.MemoryBudget, memoryLimit()/budgetShare)
 	}
 	return state
 }

@@ -25,7 +25,7 @@ func pagingRole(ctx context.Context, args []string) error {
 	if err := json.Unmarshal([]byte(args[0]), &cfg); err != nil {
 		return err
 	}
-	cfg.MapMemory = 1
+	cfg.MemoryBudget = 1
 	config, err := json.Marshal(cfg)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func TestMapOnDisk_LateHub(t *testing.T) {
 	n := joinHub(t, url)
 	fillPaged(t, n, 0, entries)
 
-	startHub(t, hub.Config{URLs: url, Name: "late", Dir: t.TempDir(), MapMemory: 1})
+	startHub(t, hub.Config{URLs: url, Name: "late", Dir: t.TempDir(), MemoryBudget: 1})
 	first.Close()
 	checkPaged(t, n, entries)
 }
@@ -104,7 +104,7 @@ func TestMapOnDisk_FileCannotBeWritten(t *testing.T) {
 	if err := os.WriteFile(dir, nil, 0o600); err != nil { // no file can be created below a file
 		t.Fatal(err)
 	}
-	blocked := startHub(t, hub.Config{URLs: url, Name: "blocked", Dir: dir, MapMemory: 1})
+	blocked := startHub(t, hub.Config{URLs: url, Name: "blocked", Dir: dir, MemoryBudget: 1})
 	n := joinHub(t, url)
 	other := startHub(t, hub.Config{URLs: url, Name: "other"})
 

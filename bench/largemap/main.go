@@ -48,7 +48,7 @@ func main() {
 	flag.StringVar(&t.dir, "dir", os.TempDir(), "`folder` on a disk")
 	hubs := flag.Int("hubs", 1, "`number` of hubs: 1 or 3")
 	port := flag.Int("port", 14310, "the first of six free `ports`")
-	memory := flag.Int64("memory", 16<<20, "MapMemory of the hubs, in `bytes`")
+	memory := flag.Int64("memory", 16<<20, "MemoryBudget of the hubs, in `bytes`")
 	child := flag.String("hub", "", "run a hub with this `configuration`; used by the command itself")
 	flag.Parse()
 	slog.SetLogLoggerLevel(slog.LevelWarn)
@@ -93,7 +93,7 @@ func (t *trial) run(ctx context.Context, hubs, port int, memory int64) (err erro
 
 	address := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
 	for i := range hubs {
-		cfg := hub.Config{Name: fmt.Sprint("hub-", i), Listen: address(i), MapMemory: memory, TTL: time.Minute}
+		cfg := hub.Config{Name: fmt.Sprint("hub-", i), Listen: address(i), MemoryBudget: memory, TTL: time.Minute}
 		if cfg.Dir = filepath.Join(t.dir, cfg.Name); hubs > 1 {
 			cfg.Route, cfg.Peers = address(3+i), []string{address(3), address(4), address(5)}
 		}
@@ -138,7 +138,7 @@ func (t *trial) measure(ctx context.Context) (err error) {
 		})
 
 		// A standby on the first hub's NATS server builds the state without a copy of the log.
-		standby := hub.Config{URLs: t.urls[0], Dir: filepath.Join(t.dir, "standby"), MapMemory: t.configs[0].MapMemory}
+		standby := hub.Config{URLs: t.urls[0], Dir: filepath.Join(t.dir, "standby"), MemoryBudget: t.configs[0].MemoryBudget}
 		t.configs, t.processes = append(t.configs, standby), append(t.processes, nil)
 		phase("late standby", t.entries, func() error { return t.start(1) })
 		t.kill(1)

@@ -84,7 +84,7 @@ spec:
               app.kubernetes.io/name: distgear-hub
       containers:
         - name: hub
-          image: distgear:0.4.0 # build it with deploy/Dockerfile, and name your registry here
+          image: distgear:0.5.0 # build it with deploy/Dockerfile, and name your registry here
           args:
             - hub
             - --listen=:4222

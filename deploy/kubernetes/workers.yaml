@@ -28,7 +28,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: worker
-          image: distgear:0.4.0 # build it with deploy/Dockerfile, and name your registry here
+          image: distgear:0.5.0 # build it with deploy/Dockerfile, and name your registry here
           args:
             - worker
             - --run=app* # the names of the program runs that may use these workers

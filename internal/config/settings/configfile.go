@@ -161,10 +161,8 @@ func readSettings(file string, mapping []*yaml.Node) *source {
 			}
 			refuse(key.Line, "unknown key %s%s", seal.HideKeys(key.Value), hint)
 			hasUnknownKey = true
-		case earlier != nil && strings.EqualFold(earlier.Value, name):
-			refuse(key.Line, "%s is already set in line %d", name, earlier.Line)
 		case earlier != nil:
-			refuse(key.Line, "%s and %s in line %d are two spellings of one key: keep only %s", name, earlier.Value, earlier.Line, setting.Key)
+			refuse(key.Line, "%s is already set in line %d", name, earlier.Line)
 		default:
 			seen[setting] = key
 			if value.Kind == yaml.AliasNode {
@@ -184,10 +182,10 @@ func readSettings(file string, mapping []*yaml.Node) *source {
 	return src
 }
 
-// settingOfKey returns the setting that has the given key or alias, or nil.
+// settingOfKey returns the setting that has the given key, or nil.
 func settingOfKey(key string) *Setting {
 	for _, s := range All() {
-		if key != "" && (key == s.Key || key == s.KeyAlias) {
+		if key != "" && key == s.Key {
 			return s
 		}
 	}
@@ -197,7 +195,7 @@ func settingOfKey(key string) *Setting {
 // keysOf returns the keys of some settings that a user should write.
 func keysOf(settings []*Setting) (keys []string) {
 	for _, s := range settings {
-		if s.Key != "" && !s.Deprecated {
+		if s.Key != "" {
 			keys = append(keys, s.Key)
 		}
 	}

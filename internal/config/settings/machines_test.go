@@ -11,18 +11,17 @@ import (
 func TestMachines(t *testing.T) {
 	t.Setenv("HOME", "/home/anna")
 	for _, test := range []struct{ file, variable, want string }{
-		{"common: /data, ~/my pictures\ncommands: cwebp ffmpeg\nc-anywhere: main", "", `["/data" "/home/anna/my pictures"] ["cwebp" "ffmpeg"] ["main"] []`},
+		{"common: /data, ~/my pictures\ncommands: cwebp ffmpeg\nc_anywhere: main", "", `["/data" "/home/anna/my pictures"] ["cwebp" "ffmpeg"] ["main"] []`},
 		{"Commands:\r\n  - ~/bin/tool\r\n  - 'xz'\r\nc_anywhere: [., ./codec/, example.com/webp@v1.2.0]", "", `[] ["/home/anna/bin/tool" "xz"] ["main" "codec" "example.com/webp"] []`},
 		{"commands: xz\ncommon: /a", `COMMANDS="gzip"; zstd`, `["/a"] ["gzip" "zstd"] [] []`},
-		{"c-anywhere: main", "C_ANYWHERE= ", `[] [] [] []`},
+		{"c_anywhere: main", "C_ANYWHERE= ", `[] [] [] []`},
 
 		{"commands: cwebp -q 80", "", `line 1: commands: "-q" names no program`},
 		{"commands: true", "", `"true" names no program`},
 		{"commands: {cwebp: yes}", "", "want one value"},
 		{"common: on", "", `"on" names no directory`},
 		{"", "C_ANYWHERE=all", `DISTGEAR_C_ANYWHERE: "all" names no package`},
-		{"c-anywhere: C.encode", "", `"C.encode" names no package`},
-		{"c-anywhere: a\nc_anywhere: b", "", "line 2: c_anywhere and c-anywhere in line 1 are two spellings of one key: keep only c_anywhere"},
+		{"c_anywhere: C.encode", "", `"C.encode" names no package`},
 		{"command: xz", "", "did you mean commands?"},
 		{"common: /data/*", "", "common lists \"/data/*\", which is treated as the name of one directory"},
 		{"common: /data/in\nlocal: /data", "", "is inside the local directory /data"},

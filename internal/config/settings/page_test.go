@@ -77,12 +77,6 @@ func describe(s *Setting) string {
 	if s.Default != "" {
 		sentences = append(sentences, "Default: "+s.Default+".")
 	}
-	if s.KeyAlias != "" {
-		sentences = append(sentences, "Alias: `"+s.KeyAlias+"`.")
-	}
-	if s.FlagAlias != "" {
-		sentences = append(sentences, "Alias: `--"+s.FlagAlias+"`.")
-	}
 	return strings.Join(sentences, " ")
 }
 

@@ -145,8 +145,7 @@ func (s *Settings) SetDefaults(defaults Settings) {
 func (s *Settings) merge(from *source) error {
 	var errs []error
 	for _, f := range from.faults {
-		// The source itself can have set the field through the replacement of a deprecated setting.
-		isOverridden := f.setting != nil && (f.setting.isSet(s) || f.setting.Deprecated && f.setting.isSet(&from.values))
+		isOverridden := f.setting != nil && f.setting.isSet(s)
 		if !isOverridden || !f.setting.value.isLazy() {
 			errs = append(errs, f.err)
 		}
@@ -169,8 +168,7 @@ func (src *source) add(setting *Setting, where string, set func(*Settings) error
 		return
 	}
 
-	// A deprecated setting shares its field with its replacement, which wins in either order.
-	if setting.isSet(&parsed) && !(setting.Deprecated && setting.isSet(&src.values)) {
+	if setting.isSet(&parsed) {
 		setting.value.copyField(&src.values, &parsed)
 	}
 }

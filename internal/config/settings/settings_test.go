@@ -82,7 +82,7 @@ func TestFill_Paging(t *testing.T) {
 func TestFill_Bad(t *testing.T) {
 	for _, c := range []struct{ env, value, file, want string }{
 		{"DISTGEAR_MEMORY_BUDGET", "much", "", `DISTGEAR_MEMORY_BUDGET: "much" is not a size`},
-		{"DISTGEAR_MAP_MEMORY", "much", "", `DISTGEAR_MAP_MEMORY: "much" is not a size`},
+		{"DISTGEAR_MEMORY_BUDGET", "much", "", `DISTGEAR_MEMORY_BUDGET: "much" is not a size`},
 		{"DISTGEAR_RETAIN_BYTES", "much", "", `DISTGEAR_RETAIN_BYTES: "much" is not a size`},
 		{"DISTGEAR_TTL", "soon", "", `DISTGEAR_TTL: "soon" is not a duration`},
 		{"DISTGEAR_LABELS", "a", "", `DISTGEAR_LABELS: label "a": want key=value`},
@@ -191,8 +191,7 @@ func TestFill_Warnings(t *testing.T) {
 		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
 		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
-		{s: Settings{Serve: own}, env: "DISTGEAR_MEMORY_BUDGET", value: "1G", want: "MemoryBudget or MapMemory has no effect"},
-		{s: Settings{Serve: own}, env: "DISTGEAR_MAP_MEMORY", value: "1G", want: "MapMemory has no effect"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_MEMORY_BUDGET", value: "1G", want: "MemoryBudget has no effect"},
 		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: did you mean DISTGEAR_HUB?"},
 		{env: "distgear_hub", value: hub, want: "did you mean DISTGEAR_HUB?"},
 		{env: "DISTGEAR_PAGE", value: "main.m", want: "did you mean DISTGEAR_PAGED?"},

@@ -15,13 +15,10 @@ type Setting struct {
 	Flag     string // without dashes; each command chooses the flags that it takes
 	Field    string // of distgear.Config
 
-	KeyAlias, FlagAlias string // other spellings, which help and errors do not list
-
 	Help    string // a phrase in Markdown, for the help and the reference
 	Default string // likewise; empty if there is none
 	Notes   string // sentences for the reference only
 
-	Deprecated bool // another row sets the same field, and takes precedence
 	AlsoCopies bool // the setting is in a group of Programs, and applies to copies too
 
 	// value parses the setting into its field of Settings. It is nil for a variable that its user reads directly,
@@ -152,18 +149,13 @@ var Groups = []Group{
 			Default: "a sixteenth of the memory",
 		},
 		{
-			Key: "map_memory", Variable: "DISTGEAR_MAP_MEMORY", Flag: "map-memory", Field: "MapMemory", Deprecated: true,
-			value: size.in(func(s *Settings) *int64 { return &s.MemoryBudget }),
-			Help:  "deprecated name of `memory_budget`",
-		},
-		{
 			Key: "program_memory", Variable: "DISTGEAR_PROGRAM_MEMORY", Flag: "program-memory", Field: "ProgramMemory",
 			value:   size.in(func(s *Settings) *int64 { return &s.ProgramMemory }),
 			Help:    "memory for the [heaps of unchanged programs](docs/reference/hubs/storage.md#heaps-of-programs); the rest is on disk",
 			Default: "a quarter of the memory",
 		},
 		{
-			Key: "retain_bytes", Variable: "DISTGEAR_RETAIN_BYTES", Flag: "retain-bytes", FlagAlias: "retain-size", Field: "RetainBytes",
+			Key: "retain_bytes", Variable: "DISTGEAR_RETAIN_BYTES", Flag: "retain-bytes", Field: "RetainBytes",
 			value:   size.in(func(s *Settings) *int64 { return &s.RetainBytes }),
 			Help:    "space for [ended durable runs and tasks](docs/reference/hubs/storage.md#ended-runs-and-tasks), after compression; when it is full, new ones are refused",
 			Default: "a third of the free disk space, which is also the maximum; without `dir`, a sixteenth of the memory",
@@ -314,7 +306,7 @@ var Groups = []Group{
 			Help:  "names or paths of programs that may [run on any machine](docs/programs/commands.md#run-commands-on-all-machines) if their files are in common directories",
 		},
 		{
-			Key: "c_anywhere", KeyAlias: "c-anywhere", Variable: "DISTGEAR_C_ANYWHERE", Flag: "c-anywhere",
+			Key: "c_anywhere", Variable: "DISTGEAR_C_ANYWHERE", Flag: "c-anywhere",
 			value: cgoPackages.in(func(s *Settings) *[]string { return &s.Machines.CAnywhere }),
 			Help:  "packages whose C code is stateless and may [run in any process](docs/reference/programs/cgo.md#c-in-members)",
 			Notes: "An entry is an import path or its suffix, a pattern such as `example.com/codec/...`, or `main`.",

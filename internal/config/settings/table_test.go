@@ -30,7 +30,7 @@ func TestGroups_Names(t *testing.T) {
 	}
 }
 
-// TestGroups_Fields: each field of Settings has exactly one row that is not deprecated. A row that was copied
+// TestGroups_Fields: each field of Settings has exactly one row. A row that was copied
 // from another could otherwise set that row's field.
 func TestGroups_Fields(t *testing.T) {
 	var s Settings
@@ -55,7 +55,7 @@ func TestGroups_Fields(t *testing.T) {
 
 			var rows []string
 			for _, setting := range All() {
-				if setting.isSet(&s) && !setting.Deprecated {
+				if setting.isSet(&s) {
 					rows = append(rows, setting.Name())
 				}
 			}
@@ -91,14 +91,6 @@ func TestFill_Overridden(t *testing.T) {
 	s := Settings{TTL: 1}
 	if err := s.Fill(write(t, "tls_optional: true\nno_direct: yes\nlease: never\n")); err != nil || s.TLSOptional || !s.NoDirect || s.TTL != 1 {
 		t.Errorf("filled %+v, %v", s, err)
-	}
-}
-
-func TestFill_MapMemory(t *testing.T) {
-	for _, text := range []string{"map_memory: 2", "map_memory: x\nmemory_budget: 2", "memory_budget: 2\nmap_memory: 1", "map_memory: 2\nmemory_budget: 0"} {
-		if s, err := OfFile(write(t, text)); err != nil || s.MemoryBudget != 2 {
-			t.Errorf("%q: %d, %v", text, s.MemoryBudget, err)
-		}
 	}
 }
 

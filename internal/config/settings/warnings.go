@@ -85,7 +85,7 @@ func (s *Settings) warnContradictions() {
 		s.warn("Route is set and Peers is not: this is the only hub of its cluster, so there is no failover; set Peers to the routes of all three")
 	}
 	if s.MemoryBudget != 0 && s.Serve != "" && s.Dir == "" {
-		s.warn("MemoryBudget or MapMemory has no effect: a hub without Dir keeps everything in memory")
+		s.warn("MemoryBudget has no effect: a hub without Dir keeps everything in memory")
 	}
 	if s.TLSOptional && (s.TLS == "" || s.Serve == "") {
 		s.warn("TLSOptional has no effect: it is for a process that hosts a hub and has TLS")

@@ -39,7 +39,7 @@ func allowedOrigins(flag []string) []string {
 }
 
 func (a *app) hubCmd() *cobra.Command {
-	var s, deprecated settings.Settings // the latter keeps --map-memory from overriding --memory-budget
+	var s settings.Settings
 	var listen, http string
 	var origins []string
 	var maxLevel int
@@ -67,7 +67,7 @@ func (a *app) hubCmd() *cobra.Command {
 
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(s.Name), Cluster: s.Cluster, Serve: listen, Route: s.Route, Peers: s.Peers, Dir: s.Dir, Token: token, TTL: s.TTL, Logger: log,
-				MemoryBudget: cmp.Or(s.MemoryBudget, deprecated.MemoryBudget), ProgramMemory: s.ProgramMemory, RetainBytes: s.RetainBytes,
+				MemoryBudget: s.MemoryBudget, ProgramMemory: s.ProgramMemory, RetainBytes: s.RetainBytes,
 				TLS: resolved.TLS, TLSOptional: s.TLSOptional, Rights: rights, MaxLevel: maxLevel,
 			})
 			if err != nil {
@@ -116,7 +116,6 @@ func (a *app) hubCmd() *cobra.Command {
 	f.StringSliceVar(&origins, "origin", nil, usageOfSetting("origins", "origins"))
 	f.IntVar(&maxLevel, "max-level", 0, "highest feature `level` that the cluster may reach, so that hubs can be downgraded after an upgrade (default the highest that this release supports)")
 	command.AddSettingFlags(f, &s, "cluster", "name", "dir", "route", "peers", "ttl", "rights", "tls_optional", "memory_budget", "program_memory", "retain_bytes")
-	command.AddSettingFlags(f, &deprecated, "map_memory")
 	return c
 }
 

@@ -58,16 +58,14 @@ func TestReference(t *testing.T) {
 	}
 }
 
-// TestSettingFlags: some command takes each flag that the table of settings documents, and its alias.
+// TestSettingFlags: some command takes each flag that the table of settings documents.
 func TestSettingFlags(t *testing.T) {
 	root := newRoot(new(app))
 	for _, setting := range settings.All() {
-		for _, name := range []string{setting.Flag, setting.FlagAlias} {
-			found := name == ""
-			eachCommand(root, func(c *cobra.Command) { found = found || c.Flag(name) != nil })
-			if !found {
-				t.Errorf("no command has the flag --%s of the setting %s", name, setting.Name())
-			}
+		found := setting.Flag == ""
+		eachCommand(root, func(c *cobra.Command) { found = found || c.Flag(setting.Flag) != nil })
+		if !found {
+			t.Errorf("no command has the flag --%s of the setting %s", setting.Flag, setting.Name())
 		}
 	}
 }

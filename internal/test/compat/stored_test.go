@@ -202,7 +202,7 @@ func open(t *testing.T, dir string, filling bool) *world {
 	}}
 
 	// The oldest directory has a member of this name, and the node must wait until that one is lost.
-	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, TTL: 2 * testkit.ShortTTL, MapMemory: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
+	n, err := distgear.Join(t.Context(), distgear.Config{Serve: "127.0.0.1:0", Dir: dir, TTL: 2 * testkit.ShortTTL, MemoryBudget: 64 << 10, Name: "keeper", Logger: slog.New(slog.DiscardHandler),
 		Handlers: []distgear.Handler{reserve, ship, w.render, w.nap, w.order}})
 	if err != nil {
 		t.Fatal(err)

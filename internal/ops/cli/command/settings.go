@@ -10,10 +10,7 @@ import (
 func AddSettingFlags(flags *pflag.FlagSet, s *settings.Settings, names ...string) {
 	for _, name := range names {
 		setting := settings.Named(name)
-		flags.VarPF(setting.FlagValue(s), setting.Flag, "", setting.Usage()).Hidden = setting.Deprecated
-		if setting.FlagAlias != "" {
-			flags.VarPF(setting.FlagValue(s), setting.FlagAlias, "", setting.Usage()).Hidden = true
-		}
+		flags.Var(setting.FlagValue(s), setting.Flag, setting.Usage())
 	}
 }
 
