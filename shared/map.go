@@ -72,13 +72,12 @@ import (
 //
 // # Expiry
 //
-// An entry that is stored with a TTL expires after that time, unless it is stored again.
-// Every method that stores an entry (Store, Swap, CompareAndSwap, Compute, and LoadOrStore
-// if it does) also decides when the entry expires:
+// An entry that is stored with a TTL expires after that time. Every method that stores an
+// entry (Store, Swap, CompareAndSwap, Compute, and LoadOrStore if it does) takes the same options:
 //
-//   - With a TTL, it expires after this time from now.
-//   - With KeepTTL, it expires when it would have expired before.
-//   - Without options, it never expires, even if it had a TTL before.
+//   - Without options, an existing entry keeps its expiry, and a new one never expires.
+//   - With a TTL, the entry expires after this time from now.
+//   - With NoTTL, it never expires, even if it had a TTL before.
 //
 // Reading an entry does not change when it expires.
 type Map[K comparable, V any] struct {
@@ -90,16 +89,17 @@ type Map[K comparable, V any] struct {
 // Revision 0 stands for an entry that does not exist.
 type Revision uint64
 
-// A StoreOption says when an entry expires. It is a TTL or a KeepTTL.
+// A StoreOption says when an entry expires. It is a TTL, a KeepTTL or a NoTTL.
 type StoreOption interface{ apply(*storeOptions) }
 
 type storeOptions struct {
-	ttl  time.Duration
-	keep bool
+	ttl   time.Duration
+	keep  bool
+	never bool
 }
 
-// A TTL is the time after which an entry expires if it is not stored again. It is rounded
-// up to a millisecond. A TTL that is not positive is refused with ErrInvalid.
+// A TTL is the time after which an entry expires. It is rounded up to a millisecond.
+// A TTL that is not positive is refused with ErrInvalid.
 //
 // The time is measured by the ledger. It continues when another hub takes over, and pauses
 // while there is no hub.
@@ -107,19 +107,24 @@ type TTL time.Duration
 
 func (t TTL) apply(o *storeOptions) { o.ttl = time.Duration(t) }
 
-// KeepTTL keeps the time at which an existing entry expires. If it is combined with a TTL,
-// the TTL applies only if the entry is new. This counts requests per minute:
+// KeepTTL makes a TTL apply only if the entry is new: an existing entry keeps the time at which
+// it expires. This counts requests per minute:
 //
 //	m.Compute(ctx, address, addOne, shared.TTL(time.Minute), shared.KeepTTL{})
 type KeepTTL struct{}
 
 func (KeepTTL) apply(o *storeOptions) { o.keep = true }
 
-// encodeTTL returns the options as an operation has them: in milliseconds, plus
-// machine.Keep for KeepTTL. It returns false if a TTL is not positive.
+// NoTTL removes the expiry of an entry. Together with a TTL or KeepTTL it is refused with ErrInvalid.
+type NoTTL struct{}
+
+func (NoTTL) apply(o *storeOptions) { o.never = true }
+
+// encodeTTL returns the options as an operation has them: in milliseconds, plus machine.KeepTTL if an
+// existing entry keeps its expiry. It returns false if a TTL is not positive, or if the options conflict.
 func encodeTTL(opts []StoreOption) (ms int64, ok bool) {
 	if len(opts) == 0 {
-		return 0, true
+		return machine.KeepTTL, true
 	}
 
 	var o storeOptions
@@ -133,17 +138,20 @@ func encodeTTL(opts []StoreOption) (ms int64, ok bool) {
 		}
 	}
 
+	if o.never {
+		return 0, o.ttl == 0 && !o.keep
+	}
 	if o.ttl > 0 {
 		ms = int64((o.ttl-1)/time.Millisecond) + 1 // rounded up
 	}
-	if o.keep {
+	if o.keep || o.ttl == 0 {
 		ms += machine.KeepTTL
 	}
 	return ms, true
 }
 
 func badTTL(m *objects.MapCore) error {
-	return fmt.Errorf("%w: a TTL of map %q must be positive", ErrInvalid, m.Name)
+	return fmt.Errorf("%w: a TTL of map %q must be positive, and NoTTL takes no other option", ErrInvalid, m.Name)
 }
 
 // NewMap returns the map with the given name. It does no I/O.
@@ -185,7 +193,7 @@ func (m *Map[K, V]) TTL(ctx context.Context, key K) (left time.Duration, ok bool
 	return durations.FromMillis(int64(a.Aux)), true, nil
 }
 
-// Store sets the value of a key. Without options the entry never expires.
+// Store sets the value of a key. Without options the entry keeps its expiry.
 func (m *Map[K, V]) Store(ctx context.Context, key K, v V, opts ...StoreOption) error {
 	ms, ok := encodeTTL(opts)
 	if !ok {
@@ -215,7 +223,7 @@ func (m *Map[K, V]) LoadOrStore(ctx context.Context, key K, v V, opts ...StoreOp
 
 // CompareAndSwap stores v if the revision of the entry is rev, and reports whether it did.
 // With revision 0 it stores v if there is no entry. now is the revision of the entry after
-// the call, whether it was changed or not. Without options the entry never expires.
+// the call, whether it was changed or not. Without options the entry keeps its expiry.
 func (m *Map[K, V]) CompareAndSwap(ctx context.Context, key K, rev Revision, v V, opts ...StoreOption) (now Revision, ok bool, err error) {
 	ms, validTTL := encodeTTL(opts)
 	if !validTTL {
@@ -245,7 +253,7 @@ func (m *Map[K, V]) CompareAndDelete(ctx context.Context, key K, rev Revision) (
 
 // Swap stores v and returns the previous value. had reports whether there was one. Swap is
 // a CompareAndSwap that is repeated while others change the entry. Without options the
-// entry never expires.
+// entry keeps its expiry.
 func (m *Map[K, V]) Swap(ctx context.Context, key K, v V, opts ...StoreOption) (old V, had bool, err error) {
 	_, _, err = m.compute(ctx, key, func(was V, ok bool) (V, bool) {
 		old, had = was, ok
@@ -262,7 +270,7 @@ func (m *Map[K, V]) Swap(ctx context.Context, key K, v V, opts ...StoreOption) (
 // the entry in the meantime, so that no change is lost. Therefore f must not have side
 // effects. Its argument is a copy, also in a process that is alone, which it may modify.
 //
-// Without options the entry never expires.
+// Without options the entry keeps its expiry.
 func (m *Map[K, V]) Compute(ctx context.Context, key K, f func(old V, ok bool) (v V, keep bool), opts ...StoreOption) (V, bool, error) {
 	return m.compute(ctx, key, func(old V, ok bool) (V, bool) { return f(m.impl.Detach(old), ok) }, opts)
 }

@@ -1,6 +1,7 @@
 package shared_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -29,10 +30,16 @@ func TestMap_KeepTTL(t *testing.T) {
 				_, rev, err := m.LoadLatest(ctx, "k")
 				noError(t, err)
 				_, ok, err := m.CompareAndSwap(ctx, "k", rev, 2, opts...)
-				if !ok {
+				if !ok && err == nil {
 					t.Error("it was changed")
 				}
 				return err
+			},
+			"a transaction": func(opts ...shared.StoreOption) error {
+				return shared.Commit(ctx, nodes[0], m.ThenStore("k", 2, opts...))
+			},
+			"two stores of a transaction": func(opts ...shared.StoreOption) error {
+				return shared.Commit(ctx, nodes[0], m.ThenStore("k", 2, opts...), m.ThenStore("k", 3))
 			},
 		}
 		for name, store := range stores {
@@ -44,11 +51,20 @@ func TestMap_KeepTTL(t *testing.T) {
 			noError(t, store(shared.TTL(time.Minute)))
 			wantTTL(t, other, "k", time.Minute, name+" with a TTL")
 			noError(t, store())
-			wantTTL(t, other, "k", 0, name)
+			wantTTL(t, other, "k", time.Minute, name+" without options")
+			for _, option := range []shared.StoreOption{shared.TTL(time.Hour), shared.KeepTTL{}} {
+				if err := store(shared.NoTTL{}, option); !errors.Is(err, shared.ErrInvalid) {
+					t.Errorf("%s with NoTTL and %T: %v", name, option, err)
+				}
+			}
+			noError(t, store(shared.NoTTL{}))
+			wantTTL(t, other, "k", 0, name+" with NoTTL")
 			noError(t, store(shared.KeepTTL{}, shared.TTL(time.Minute)))
 			wantTTL(t, other, "k", 0, name+" with KeepTTL, of an entry that stays")
 			_, err := m.Delete(ctx, "k")
 			noError(t, err)
+			noError(t, store())
+			wantTTL(t, other, "k", 0, name+" of a new entry")
 		}
 
 		for range 3 { // so many in the first minute

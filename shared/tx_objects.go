@@ -15,7 +15,7 @@ func (m *Map[K, V]) In(tx *Tx) MapTx[K, V] { return MapTx[K, V]{m, tx} }
 // the entry is stored, deleted or expires, or if the missing one appears. Other keys do not matter.
 func (t MapTx[K, V]) Load(key K) (V, bool, error) { return t.m.impl.LoadIn(t.tx.impl(), key) }
 
-// Store sets the value of a key. Without options the entry never expires.
+// Store sets the value of a key. Without options the entry keeps its expiry.
 func (t MapTx[K, V]) Store(key K, v V, opts ...StoreOption) {
 	ms, ok := encodeTTL(opts)
 	if !ok {
