@@ -157,7 +157,7 @@ func (b nodeBackend) signal(ctx context.Context, id record.RunID, name string, v
 		}
 		v = checked
 	}
-	return b.node.TellRun(ctx, id, distgear.Signal{Name: name, Value: v}) //nolint:staticcheck // TellRun refuses long names, for which Run.Signal can wait
+	return b.node.TellRun(ctx, id, distgear.Signal{Name: name, Value: v})
 }
 
 func (b nodeBackend) approve(ctx context.Context, id record.RunID, name string, a record.Approval) error {

@@ -206,16 +206,17 @@ func TestCheck_FullCompilesOneToolchainAtATime(t *testing.T) {
 }
 
 // A landing that is past its cutoff names the due steps that it has not run, and the next landing runs them.
+// The steps darwin and vuln run in the background from the start.
 func TestCheck_EndsInTimeOnANewMachine(t *testing.T) {
 	t.Parallel()
 	c := newCheckedTree(t)
 	c.env = []string{"DISTGEAR_CUTOFF=0"}
-	if inTurn := c.expectDue("without time"); inTurn != "" {
+	if inTurn := c.expectDue("without time", "darwin", "vuln"); inTurn != "" {
 		t.Errorf("the step %s has run after the cutoff", inTurn)
 	}
 
 	c.env = nil
-	c.expectAllSteps("with time")
+	c.expectDue("with time", slices.DeleteFunc(slices.Clone(c.steps), func(step string) bool { return step == "darwin" || step == "vuln" })...)
 }
 
 func TestCheck_RepeatsAnIncompleteStep(t *testing.T) {

@@ -72,7 +72,7 @@ var restrictions = []struct {
 		reason: "these features build only on shared objects and spaces",
 	},
 	{
-		from: "blackboard", deny: "internal/...", except: "internal/base/codec",
+		from: "blackboard", deny: "internal/...", except: "internal/base/codec internal/node/nodeapi", // to ask whether the node is leaving
 		reason: "blackboards are built from the public API, so hubs need no support for them",
 	},
 	{
@@ -84,7 +84,7 @@ var restrictions = []struct {
 		reason: "a user's tests do not link DistGear's own suites",
 	},
 	{
-		from: "internal/ops/cli/...", deny: "internal/node/...",
+		from: "internal/ops/cli/...", deny: "internal/node/...", except: "internal/node/nodeapi", // to mark its own node as short-lived
 		reason: "the command line operates a cluster through its gateway",
 	},
 	{

@@ -122,7 +122,7 @@ type clock struct{ now func() time.Time }
 var wall = clock{now: time.Now}
 
 func reach(c ctx, r run, in int) (int, error) {
-	in += countdown(3)                                              // want clock: in countdown (handlers.go:94), time.Now
+	in += countdown(3)                                              // want clock: in countdown (handlers.go:95), time.Now
 	_ = new(flows.Store[int]).Save()                                // want effect: in flows.Store.Save (flows.go:35), os.WriteFile
 	flows.Twice(func() { in += stamp() })                           // want clock: in stamp
 	sort.Slice([]int{}, func(int, int) bool { return stamp() > 0 }) // want clock: in stamp

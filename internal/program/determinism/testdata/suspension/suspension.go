@@ -21,8 +21,8 @@ var step *distgear.Action[string, string]
 
 func skips(c ctx, r run) (string, error) {
 	for {
-		item, err := r.Receive(c, "add")
-		if err != nil { // want suspended: never ends
+		item, err := r.Receive(c, "add") // want suspended: never ends
+		if err != nil {
 			log.Print(err.Error())
 			continue
 		}

@@ -108,7 +108,7 @@ func (s *shop) awaitForgotten(t *testing.T, n *distgear.Node, order string, id e
 func (s *shop) wantOnce(t *testing.T, n *distgear.Node, orders ...string) {
 	t.Helper()
 	testkit.Eventually(t, "all work has ended", func() bool {
-		// Node.Runs would wait for nodes that were killed.
+		// Node.SearchRuns would wait for nodes that were killed.
 		ledger, err := nodeapi.Of(n).Inspect(t.Context(), proto.Query{What: proto.QueryExecutors})
 		check(t, err)
 		isBusy := func(x proto.ExecutorState) bool { return x.Delayed+x.Ready+x.Leased > 0 }

@@ -31,7 +31,7 @@ export function SchedulesPage() {
               empty={
                 prefix
                   ? "No schedule matches."
-                  : "No schedules. Programs add them with schedule.Every or executor.Every."
+                  : "No schedules. Programs add them with schedule.EveryWith or executor.Every."
               }
               columns={{
                 Schedule: (s) => <b>{s.name}</b>,
