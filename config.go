@@ -1,6 +1,8 @@
 package distgear
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -25,8 +27,9 @@ import (
 //	DISTGEAR_ENCRYPTION_KEYS
 //
 // So the program takes precedence over the environment, and the environment over the file. Hub and
-// Serve are taken together, from the first of these sources that sets either. Join logs a warning
-// for settings that contradict each other or have no effect.
+// Serve are taken together, from the first of these sources that sets either. Join refuses a setting
+// that cannot take effect if ignoring it could lose or expose data, such as a misspelled
+// DISTGEAR_ENCRYPTION_KEYS. It logs a warning for harmless ones.
 type Config struct {
 	// Cluster is the name of the cluster: at most 64 letters, digits, '-' and '_'.
 	// Empty means "default".
@@ -54,7 +57,10 @@ type Config struct {
 	// Dir is the directory in which this process keeps durable runs, durable tasks and shared objects.
 	// A change is on disk before it is acknowledged. Empty means that shared objects are in memory, and
 	// that durable runs, durable tasks and schedules are refused with [ErrInvalid] when they are submitted.
-	// [InMemory] accepts them into memory. A node that joins another process's hub stores its data there.
+	// [InMemory] accepts them into memory.
+	//
+	// A node that joins another process's hub stores its data there. Join then fails if Dir has open work or shared
+	// data that the hub lacks. Join also fails if DISTGEAR_DIR names another directory than the one that is used.
 	//
 	// Without Hub and Serve, the process opens no port, and `distgear --dir` operates it through a
 	// socket in Dir. Only one process at a time can use a directory.
@@ -145,7 +151,11 @@ type Config struct {
 }
 
 // fill sets the zero fields from the environment, the file and the defaults, and validates c.
-func (c *Config) fill() error {
+func (c *Config) fill(isForTest bool) error {
+	if isForTest {
+		c.Dir = cmp.Or(c.Dir, InMemory)
+	}
+
 	s := settings.Settings{
 		Cluster:       c.Cluster,
 		Name:          string(c.Name),
@@ -168,7 +178,11 @@ func (c *Config) fill() error {
 
 		EncryptionKeys: c.EncryptionKeys,
 	}
-	if err := s.Fill(ConfigFile); err != nil {
+	err := errors.Join(s.Fill(ConfigFile), s.CheckPlacement())
+	if !isForTest {
+		err = errors.Join(err, s.CheckOverriddenDir())
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 

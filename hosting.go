@@ -76,7 +76,7 @@ func (n *Node) hostHub(ctx context.Context, conn *broker.ConnConfig) error {
 
 	started, err := hub.Start(ctx, h)
 	if n.cfg.isAlone() && errors.Is(err, broker.ErrDirInUse) {
-		return fmt.Errorf("the directory %s is in use by another process: stop that process, or give this one its own Dir; to share the data, run `distgear hub --dir` and set Hub", h.Dir)
+		return fmt.Errorf("the directory %s is %w: stop that process, or give this one its own Dir; to share the data, run `distgear hub --dir` and set Hub", h.Dir, broker.ErrDirInUse)
 	}
 	if err != nil {
 		return err

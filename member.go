@@ -198,7 +198,8 @@ type Target struct{ to membership.Target }
 // On targets the node with the given name.
 //
 // A node that is alone matches every name and all labels, so that a program written for a cluster
-// also runs in one process.
+// also runs in one process. If the environment or [ConfigFile] has given it a name or labels, it is meant to be one node
+// of several, and matches only that name or those labels.
 func On(name cluster.NodeName) Target { return Target{membership.Target{Name: name}} }
 
 // Any targets the least loaded live node that handles the command's kind and has all the labels,
@@ -208,8 +209,11 @@ func Any(labels ...string) Target { return Target{membership.Target{Labels: labe
 // String returns the target as the records of runs show it.
 func (t Target) String() string { return t.to.String() }
 
+// An identity says whether a node has got its name and labels from outside the program.
+type identity struct{ hasName, hasLabels bool }
+
 // newPlacement returns the map by which this node chooses the nodes for its commands.
-func (n *Node) newPlacement() *membership.Placer {
+func (n *Node) newPlacement(assigned identity) *membership.Placer {
 	p := &membership.Placer{
 		Here:     membership.Place{Node: n.name, Life: n.id},
 		Labels:   n.cfg.Labels,
@@ -229,7 +233,9 @@ func (n *Node) newPlacement() *membership.Placer {
 				s.NotePlacement()
 			}
 		},
-		Anyone: n.cfg.isAlone(),
+		IsAlone:   n.cfg.isAlone(),
+		AnyName:   n.cfg.isAlone() && !assigned.hasName,
+		AnyLabels: n.cfg.isAlone() && !assigned.hasLabels,
 	}
 	if n.api.Keys != nil {
 		p.HasKey = n.api.MaySendTo

@@ -139,12 +139,30 @@ type Node struct {
 // Join returns once the node is a member. If the hub is not up yet, Join waits for it until ctx
 // ends. It returns [ErrRefused] if the hub or a handler of [NodeJoin] refuses the node.
 func Join(ctx context.Context, cfg Config) (*Node, error) {
-	if nodeapi.IsForTest(ctx) {
-		cfg.Dir = cmp.Or(cfg.Dir, InMemory)
-	}
-	if err := cfg.fill(); err != nil {
+	own, isForTest := cfg, nodeapi.IsForTest(ctx)
+	if err := cfg.fill(isForTest); err != nil {
 		return nil, err
 	}
+
+	var assigned identity
+	if !isForTest {
+		assigned = identity{hasName: cfg.Name != own.Name, hasLabels: len(cfg.Labels) != len(own.Labels)}
+	}
+	n, err := start(ctx, cfg, assigned)
+	if err != nil {
+		return nil, err
+	}
+
+	if _, isCommand := broker.NetworkOf(ctx).(*dirsocket.Network); !isCommand && n.hub == nil && n.cfg.Dir != "" {
+		if err := n.checkNothingLeftBehind(ctx); err != nil {
+			return nil, errors.Join(err, n.Leave(ctx))
+		}
+	}
+	return n, nil
+}
+
+// start is Join with a Config that is filled.
+func start(ctx context.Context, cfg Config, assigned identity) (*Node, error) {
 	acceptsMemory := cfg.Dir == InMemory
 	if acceptsMemory {
 		cfg.Dir = ""
@@ -178,7 +196,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 
-	n.placement = n.newPlacement()
+	n.placement = n.newPlacement(assigned)
 	n.host = n.newRunHost()
 	n.types = typecheck.Checker{Node: &n.api, Host: n.host, Placement: n.placement, InputType: n.inputTypeOf}
 	n.values = stepvalues.Carrier{Node: &n.api, Host: n.host, Placement: n.placement, KeyFor: n.keyFor, HubTime: n.hubTime, Start: n.startCommand}

@@ -19,7 +19,7 @@ func (h *instance) openDirectory(ctx context.Context, sc broker.ServerConfig) (e
 		return err
 	}
 	if nested := h.dir.Nested(); nested != "" {
-		h.log.Warn("the hub's directory is empty, but a subdirectory has data of this cluster: if the hub should use that data, start it on that subdirectory", "dir", cfg.Dir, "folder", nested)
+		return fmt.Errorf("directory %s: it is empty, but %s has data of this cluster: use that directory, or move it away to begin without its data", cfg.Dir, nested)
 	}
 	if h.dir.NeedsPeers() || h.dir.Damage() != nil {
 		if err := h.awaitAdmission(ctx, sc); err != nil {

@@ -12,7 +12,7 @@
 //   - table.go: the table
 //   - kinds.go: how values are parsed; copies.go, machines.go, patience.go and survival.go have the special kinds
 //   - settings.go, configfile.go, yamltext.go, flags.go: the sources and their precedence
-//   - warnings.go: settings that are probably mistakes
+//   - unread.go, placement.go: mistakes that could lose or expose data; warnings.go: harmless ones
 package settings
 
 import (
@@ -73,7 +73,7 @@ type Settings struct {
 	// home of a direct run.
 	Forward, Announce, Watchdog string
 
-	Warnings []string // set by Fill: settings that are probably mistakes
+	Warnings []string // set by Fill: harmless settings that are probably mistakes
 }
 
 // Run holds the settings of a program run as the user wrote them. The launcher checks them only if it
@@ -94,8 +94,8 @@ type fault struct {
 }
 
 // Fill sets the zero fields from the environment, and then from file, which need not exist. Hub and
-// Serve are set together, from one source. Settings that contradict each other or have no effect
-// only add to Warnings, so that programs that have them still run.
+// Serve are set together, from one source. A misnamed variable or file is an error if ignoring it could
+// lose or expose data. Harmless mistakes only add to Warnings.
 //
 // The error lists all problems. Each names the variable, or the file and line, and says what to
 // change. The valid values are set even then.
@@ -111,8 +111,7 @@ func (s *Settings) Fill(file string) error {
 
 	s.Warnings = nil
 	s.warnIgnoredPlacement(&env.values)
-	s.warnMisspelled(file)
-	if err := errors.Join(s.merge(env), s.merge(f)); err != nil {
+	if err := errors.Join(s.merge(env), s.merge(f), s.checkUnread(file)); err != nil {
 		return err
 	}
 

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"encoding/binary"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -168,8 +169,7 @@ func TestFill_FilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// What contradicts itself, or has no effect, is told: a node stood in a cluster of its
-// own, and nothing said so.
+// Harmless mistakes are only warned of.
 func TestFill_Warnings(t *testing.T) {
 	const hub, own = "nats://a:4222", "127.0.0.1:5222"
 	for _, c := range []struct {
@@ -178,22 +178,22 @@ func TestFill_Warnings(t *testing.T) {
 		file, want string
 		ymlToo     bool
 	}{
-		{s: Settings{Hub: hub, Serve: own}, want: "Serve and Hub are both set"},
-		{file: "hub: " + hub + "\nserve: " + own + "\n", want: "Serve and Hub are both set"},
 		{s: Settings{Hub: hub, Serve: ":4222"}}, // all processes have the same settings
-		{s: Settings{Serve: own, Route: "127.0.0.1:6222"}, want: "Route is set and Peers is not"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
 		{s: Settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
 		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
-		{s: Settings{Dir: "/data", Hub: "nats://h:4222"}, want: "Dir has no effect: Hub is set, so this process joins the hub at nats://h:4222"},
-		{s: Settings{Route: "127.0.0.1:6222"}, want: "Route has no effect: this process hosts no hub"},
+		{s: Settings{Dir: "/data", Hub: "nats://h:4222"}},               // Join looks into the directory
 		{s: Settings{Dir: "/data"}},
-		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "join the one at nats://xxxxx@a:4222"},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
 		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
 		{s: Settings{Serve: own}, env: "DISTGEAR_MEMORY_BUDGET", value: "1G", want: "MemoryBudget has no effect"},
-		{env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: did you mean DISTGEAR_HUB?"},
-		{env: "distgear_hub", value: hub, want: "did you mean DISTGEAR_HUB?"},
+		{s: Settings{Hub: hub, Route: "127.0.0.1:6222"}, want: "Route has no effect: Hub is set"},
+		{s: Settings{Hub: hub}, env: "DISTGEAR_HUBS", value: hub, want: "the variable DISTGEAR_HUBS is not read: did you mean DISTGEAR_HUB?"},
+		{s: Settings{Hub: hub}, env: "DISTGEAR_RIGHT", value: "rights.yaml", want: "did you mean DISTGEAR_RIGHTS?"},
+		{env: "DISTGEAR_TOKN", value: "secret", want: "did you mean DISTGEAR_TOKEN?"},
+		{env: "DISTGEAR_ENCRYPTION_KEY", want: "did you mean DISTGEAR_ENCRYPTION_KEYS?"}, // it is empty
+		{env: "DISTGEAR_BUILD_DIR", value: "/tmp"},
+		{env: "DISTGEAR_HUB_PORT", value: "tcp://10.0.0.1:4222"},
 		{env: "DISTGEAR_PAGE", value: "main.m", want: "did you mean DISTGEAR_PAGED?"},
 		{env: "DISTGEAR_MEMROY", value: "1G", want: "did you mean DISTGEAR_MEMORY?"},
 		{env: "DISTGEAR_PAGE_DIR", value: "/data"},
@@ -210,12 +210,56 @@ func TestFill_Warnings(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := c.s.Fill(file); err != nil {
+			if err := errors.Join(c.s.Fill(file), c.s.CheckPlacement()); err != nil {
 				t.Fatal(err)
 			}
 			all := strings.Join(c.s.Warnings, "\n")
 			if c.want == "" && all != "" || !strings.Contains(all, c.want) || len(c.s.Warnings) > 1 {
 				t.Errorf("warnings %q, want one with %q", c.s.Warnings, c.want)
+			}
+		})
+	}
+}
+
+func TestFill_RefusesWhatCouldLoseOrExposeData(t *testing.T) {
+	const hub, own = "nats://a:4222", "127.0.0.1:5222"
+	for _, c := range []struct {
+		s              Settings
+		env, yml, want string
+	}{
+		{env: "DISTGEAR_ENCRYPTION_KEY", want: "did you mean DISTGEAR_ENCRYPTION_KEYS?"},
+		{env: "DISTGEAR_ENCRYPT_KEY_FILE", want: "did you mean DISTGEAR_ENCRYPTION_KEYS?"},
+		{env: "DISTGER_ENCRYPTION_KEYS", want: "did you mean DISTGEAR_ENCRYPTION_KEYS?"},
+		{env: "DISTGEAR_HUBS", want: "did you mean DISTGEAR_HUB?"},
+		{env: "distgear_hub", want: "did you mean DISTGEAR_HUB?"},
+		{env: "DISTGEAR_HUB_URL", want: "did you mean DISTGEAR_HUB?"},
+		{env: "DISTGEAR_SERVER", want: "did you mean DISTGEAR_SERVE?"},
+		{env: "DISTGEAR_DATA_DIR", want: "did you mean DISTGEAR_DIR?"},
+		{env: "DIST_GEAR_DIR", want: "did you mean DISTGEAR_DIR?"},
+		{s: Settings{Hub: hub}, env: "DISTGEAR_CLUSTR", want: "did you mean DISTGEAR_CLUSTER?"},
+		{s: Settings{Hub: hub}, env: "DISTGEAR_TSL", want: "did you mean DISTGEAR_TLS?"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_TOKEN_FILE", want: "did you mean DISTGEAR_TOKEN?"},
+		{s: Settings{Serve: own}, env: "DISTGEAR_RIGHT", want: "did you mean DISTGEAR_RIGHTS?"},
+		{yml: "encryption_keys: keys", want: "distgear.yml is not read"},
+		{yml: "hub: " + hub, want: "distgear.yml is not read"},
+		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "not join the one at nats://xxxxx@a:4222"},
+		{s: Settings{Serve: own, Route: "127.0.0.1:6222"}, want: "a Route and no Peers"},
+		{s: Settings{Peers: "a:1,b:1,c:1"}, want: "would run alone"},
+		{s: Settings{Dir: "data"}, env: "DISTGEAR_DIR", want: "DISTGEAR_DIR=x would be ignored"},
+		{s: Settings{Dir: InMemory, Serve: own}, env: "DISTGEAR_DIR", want: "DISTGEAR_DIR=x would be ignored"},
+	} {
+		t.Run(c.env+c.want, func(t *testing.T) {
+			if c.env != "" {
+				t.Setenv(c.env, "x")
+			}
+			dir := t.TempDir()
+			if err := os.WriteFile(filepath.Join(dir, "distgear.yml"), []byte(c.yml), 0o600); err != nil {
+				t.Fatal(err)
+			}
+
+			err := errors.Join(c.s.Fill(filepath.Join(dir, "distgear.yaml")), c.s.CheckPlacement(), c.s.CheckOverriddenDir())
+			if err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("got %v, want an error with %q", err, c.want)
 			}
 		})
 	}

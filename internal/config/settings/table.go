@@ -71,9 +71,10 @@ var Groups = []Group{
 		},
 		{
 			Key: "dir", Variable: "DISTGEAR_DIR", Flag: "dir", Field: "Dir",
-			value: verbatim.as("directory").in(func(s *Settings) *string { return &s.Dir }),
-			Help:  "directory that stores shared objects, durable runs and durable tasks", Default: "memory only",
-			Notes: "It applies to a hub, or to a [process without one](docs/operating/deploying.md#one-program-without-a-hub). Changes are on disk before they are acknowledged.",
+			value:   verbatim.as("directory").in(func(s *Settings) *string { return &s.Dir }),
+			Help:    "directory that stores shared objects, durable runs and durable tasks, or `:memory:` to keep them in memory",
+			Default: "none, so durable work is refused; `CLUSTER.distgear` for a single `distgear hub` on a fixed port",
+			Notes:   "It applies to a hub, or to a [process without one](docs/operating/deploying.md#one-program-without-a-hub). Changes are on disk before they are acknowledged.",
 		},
 		{
 			Key: "token", Variable: "DISTGEAR_TOKEN", Flag: "token", Field: "Token",

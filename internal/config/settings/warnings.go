@@ -3,7 +3,6 @@ package settings
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,35 +26,6 @@ func (s *Settings) warnIgnoredPlacement(env *Settings) {
 	s.warn("DISTGEAR_HUB and DISTGEAR_SERVE are not used: the program sets them itself (Hub %q, Serve %q)", address.Redact(s.Hub), address.Redact(s.Serve))
 }
 
-// warnMisspelled warns of variables and files that are not read because their names are slightly
-// wrong.
-func (s *Settings) warnMisspelled(file string) {
-	var variables []string
-	for _, setting := range All() {
-		if setting.Variable != "" {
-			variables = append(variables, setting.Variable)
-		}
-	}
-
-	for _, v := range os.Environ() {
-		name, _, _ := strings.Cut(v, "=")
-		if !strings.HasPrefix(strings.ToUpper(name), envPrefix) || slices.Contains(variables, name) {
-			continue
-		}
-		if meant := suggestSetting(strings.ToUpper(name), variables); meant != "" {
-			s.warn("the variable %s is not read: did you mean %s?", name, meant)
-		}
-	}
-
-	other := strings.TrimSuffix(file, filepath.Ext(file)) + ".yml"
-	if _, err := os.Stat(file); err == nil || other == file {
-		return
-	}
-	if _, err := os.Stat(other); err == nil {
-		s.warn("%s is not read: rename it to %s", other, file)
-	}
-}
-
 // warnOddDirectories warns of entries that are probably not meant as the name of one directory.
 func (s *Settings) warnOddDirectories(key string, dirs []string) {
 	for _, dir := range dirs {
@@ -76,15 +46,9 @@ func (s *Settings) warnCommonWithinLocal() {
 	}
 }
 
-// warnContradictions warns of settings that exclude each other or have no effect.
+// warnContradictions warns of harmless settings that have no effect. CheckPlacement refuses the others.
 func (s *Settings) warnContradictions() {
-	if s.Serve != "" && s.Hub != "" && !sharesPort(s.Serve, s.Hub) {
-		s.warn("Serve and Hub are both set: this process hosts a hub of its own at %s and does not join the one at %s; remove one of the two", address.Redact(s.Serve), address.Redact(s.Hub))
-	}
-	if s.Route != "" && s.Peers == "" && s.Serve != "" {
-		s.warn("Route is set and Peers is not: this is the only hub of its cluster, so there is no failover; set Peers to the routes of all three")
-	}
-	if s.MemoryBudget != 0 && s.Serve != "" && s.Dir == "" {
+	if s.MemoryBudget != 0 && s.Serve != "" && (s.Dir == "" || s.Dir == InMemory) {
 		s.warn("MemoryBudget has no effect: a hub without Dir keeps everything in memory")
 	}
 	if s.TLSOptional && (s.TLS == "" || s.Serve == "") {
@@ -99,23 +63,21 @@ func (s *Settings) warnContradictions() {
 		return
 	}
 
-	why := "this process hosts no hub (Serve is not set)"
+	why := "Hub is set, so this process joins the hub at " + address.Redact(s.Hub)
 	if externalNATS {
 		why = "the ledger is kept by the NATS at " + address.Redact(s.Serve)
-	} else if s.Hub != "" {
-		why = "Hub is set, so this process joins the hub at " + address.Redact(s.Hub) + ", which stores the data"
+	} else if s.Hub == "" {
+		return
 	}
-	for _, x := range []struct{ name, v string }{{"Dir", s.Dir}, {"Route", s.Route}, {"Peers", s.Peers}} {
-		if x.name == "Dir" && s.Serve == "" && s.Hub == "" { // a process that is alone keeps its data there
-			continue
-		}
-		if externalNATS && x.name == "Dir" && x.v != "" {
-			if s.MemoryBudget == 0 {
-				s.warn("Dir holds only what does not fit into memory: %s", why)
-			}
-		} else if x.v != "" && !(externalNATS && x.name == "Peers") { // Peers with an external NATS is an error later
-			s.warn("%s has no effect: %s", x.name, why)
-		}
+
+	if externalNATS && s.Dir != "" && s.Dir != InMemory && s.MemoryBudget == 0 {
+		s.warn("Dir holds only what does not fit into memory: %s", why)
+	}
+	if s.Route != "" {
+		s.warn("Route has no effect: %s", why)
+	}
+	if s.Peers != "" && !externalNATS { // there the hub refuses them
+		s.warn("Peers has no effect: %s", why)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -169,6 +170,26 @@ func clusters(stored broker.Stored) (names []string) {
 func HasLog(path, cluster string) bool {
 	stored, _ := broker.ReadStored(path) // what cannot be read is not hidden by this start
 	return stored.Streams[ledger.LogName(cluster)].HasData
+}
+
+// SingleOwner returns the cluster whose records the directory at path has, unless it belongs to a hub of three. It does not
+// lock the directory.
+func SingleOwner(path string) (cluster string, ok bool) {
+	stored, _ := broker.ReadStored(path) // as in HasLog
+	for _, name := range clusters(stored) {
+		if stored.Streams[ledger.LogName(name)].Replicas <= 1 {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// LastNode returns the life of the node whose hub has opened the directory last, or 0 if that hub had no node.
+func LastNode(path string) uint64 {
+	note, _ := os.ReadFile(filepath.Join(path, broker.LockName)) // a directory without a note has had no node
+	node, _, _ := strings.Cut(string(note), "\n")
+	life, _ := strconv.ParseUint(node, 16, 64)
+	return life
 }
 
 // Nested returns a folder of this directory that is a hub's directory itself, if this one has no

@@ -34,16 +34,18 @@ type Placer struct {
 	// HasKey reports whether a member can open what this node seals. Nil means that all can.
 	HasKey func(*members.Member) bool
 
-	// Anyone lets a node that is alone match every target, whatever its name and labels, so that a
-	// program written for a cluster runs in one process. Such a node lists no other members: they can
-	// only be commands of operators.
-	Anyone bool
+	// IsAlone says that the node lists no other members: they can only be commands of operators.
+	IsAlone bool
+
+	// AnyName and AnyLabels let a node that is alone match targets with other names or labels than its own, so that a
+	// program written for a cluster runs in one process.
+	AnyName, AnyLabels bool
 }
 
 // Members returns the known members, sorted by name.
 func (p *Placer) Members() []*members.Member {
 	v := p.View()
-	if v == nil || p.Anyone {
+	if v == nil || p.IsAlone {
 		return []*members.Member{p.Self()}
 	}
 	return v.All()
@@ -64,11 +66,15 @@ func (p *Placer) Places() []Place {
 // not admitted yet. avoid is the life that was just tried.
 func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	v := p.View()
-	if p.Anyone {
-		if t.Name != "" {
-			return p.Here, nil
-		}
+	switch {
+	case p.AnyName && t.Name != "":
+		return p.Here, nil
+	case p.AnyLabels:
 		t.Labels = nil
+	}
+	if p.IsAlone && (t.Name != "" && t.Name != p.Here.Node || t.Name == "" && !t.Matches(p.Labels)) {
+		return Place{}, fmt.Errorf("%w: %s is not this process, which is alone: set DISTGEAR_HUB to join its cluster, or unset DISTGEAR_NAME and DISTGEAR_LABELS to run everything here",
+			fault.ErrNoNode, t.String())
 	}
 	if t.Name != "" {
 		return p.findNamed(v, t.Name, kind, joining, avoid)
@@ -122,7 +128,7 @@ func (p *Placer) noHandlerError(v PlaceView, kind, with string) error {
 // A leaving node finishes that work, so it runs these commands itself if no other node can.
 func (p *Placer) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	at, err := p.Find(t, kind, joining, avoid)
-	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.Anyone) {
+	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.AnyLabels) {
 		return p.Here, nil
 	}
 	return at, err

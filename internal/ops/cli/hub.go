@@ -65,6 +65,10 @@ func (a *app) hubCmd() *cobra.Command {
 				s.Dir = defaultHubDir(cmp.Or(s.Cluster, resolved.Cluster, "default"), listen, cmp.Or(s.Peers, resolved.Peers))
 			}
 
+			if s.Dir != "" { // Join would take the flag for the program's own choice, and refuse a variable that differs
+				_ = os.Unsetenv(settings.Named("dir").Variable) // it fails only for an invalid name
+			}
+
 			n, err := distgear.Join(ctx, distgear.Config{
 				Name: cluster.NodeName(s.Name), Cluster: s.Cluster, Serve: listen, Route: s.Route, Peers: s.Peers, Dir: s.Dir, Token: token, TTL: s.TTL, Logger: log,
 				MemoryBudget: s.MemoryBudget, ProgramMemory: s.ProgramMemory, RetainBytes: s.RetainBytes,

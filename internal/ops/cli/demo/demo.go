@@ -42,6 +42,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/ops/cli/show"
 	"github.com/distgear/distgear/record"
 )
@@ -170,9 +171,9 @@ func (d *demo) run(ctx context.Context, o Options) error {
 
 	token := rand.Text()
 	var err error
-	d.node, err = distgear.Join(ctx, distgear.Config{
+	d.node, err = distgear.Join(nodeapi.ForTest(ctx), distgear.Config{
 		Cluster: clusterName, Name: "hub", Serve: "127.0.0.1:0", Token: token, TTL: ttl, Labels: map[string]string{}, Logger: slog.New(slog.DiscardHandler),
-		TLS: noPath, Rights: noPath, Dir: distgear.InMemory,
+		TLS: noPath, Rights: noPath,
 	})
 	if err != nil {
 		return fmt.Errorf("starting a hub: %w", err)

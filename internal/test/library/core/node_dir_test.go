@@ -72,7 +72,7 @@ func TestDir_KeepsRunsTasksAndObjectsThroughAKill(t *testing.T) {
 	p := geartest.Start(t, geartest.Child{Role: "single", Args: []string{dir, notes}})
 	testkit.Eventually(t, "the second step and the task begin", func() bool { return len(noted(notes, "began")) == 3 })
 	expectNoPort(t, p.Pid())
-	if _, err := distgear.Join(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "in use by another process") {
+	if _, err := distgear.Join(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "used by another process") {
 		t.Fatalf("a second process: %v", err)
 	}
 	p.Kill()
