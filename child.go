@@ -8,7 +8,6 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/base/observe"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/runner"
@@ -84,14 +83,6 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 		}
 	}
 
-	if spec.Key != "" {
-		if err := n.api.RequireLevel(p.Attached, proto.LevelWorkflows, "Key"); errors.Is(err, ErrInvalid) {
-			return nil, fault.CleanPermanent(err)
-		} else if err != nil {
-			return nil, errors.Join(errHubBusy, err)
-		}
-	}
-
 	o, err := n.durableRuns.RaiseAndWait(ctx, p, spec)
 	switch {
 	case errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoNode):
@@ -102,8 +93,8 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 	return o.Report.Payload, o.MarkError(reportError(o.Report, cluster.NodeName(o.Node), kind))
 }
 
-// forwardToLedger serves a durable event that arrived as a plain command. Its sender is of an older release, or did
-// not know that the event is durable.
+// forwardToLedger serves a durable event that arrived as a plain command. Its sender did not know
+// that the event is durable.
 func (n *Node) forwardToLedger(ctx context.Context, c *Command) ([]byte, error) {
 	spec := &durable.RunSpec{
 		ID: c.Key, Kind: c.Kind, Key: c.limitKey, Input: c.Input, Trace: observe.Outgoing(ctx, n.cfg.Tracer), FromDurableRun: c.fromDurableRun,

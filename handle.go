@@ -135,11 +135,6 @@ type durableEvent interface {
 // If any handler is invalid, none is added, and the error wraps [ErrInvalid] and lists all
 // problems. Handle panics if a handler is nil.
 func (n *Node) Handle(hs ...Handler) error {
-	if n.session.Load() != nil { // otherwise Join checks
-		if err := n.checkLevelOfLimits(context.Background(), hs...); err != nil {
-			return err
-		}
-	}
 	if err := n.addOffers(hs); err != nil {
 		return err
 	}

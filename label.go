@@ -1,10 +1,8 @@
 package distgear
 
 import (
-	"context"
 	"fmt"
 
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 )
 
@@ -49,12 +47,5 @@ func (r *Run) Label(name, value string) error {
 		return fmt.Errorf("%w: Label: run %s is not durable: only those have labels", ErrInvalid, r.ID())
 	}
 
-	if !r.node.api.HasLevel(proto.LevelWorkflows) {
-		ctx, cancel := context.WithTimeout(context.Background(), hubTimeout)
-		defer cancel()
-		if err := r.node.api.RequireLevel(ctx, proto.LevelWorkflows, "Label"); err != nil {
-			return err
-		}
-	}
 	return r.inner.Label(name, value)
 }

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
@@ -161,22 +160,6 @@ func (n *Node) isLimited(kind string) bool {
 
 func (o *offer) isLimitedAction() bool { return o.limits != nil && !o.event }
 
-// levelTimeout limits the question for the cluster's feature level where no caller has given a context.
-const levelTimeout = 10 * time.Second
-
-// checkLevelOfLimits returns an error if one of the handlers has limits that the cluster's hubs would not enforce.
-func (n *Node) checkLevelOfLimits(ctx context.Context, hs ...Handler) error {
-	for _, h := range hs {
-		if limitsOf(h) != nil && !n.api.HasLevel(proto.LevelWorkflows) {
-			bounded, cancel := context.WithTimeout(ctx, levelTimeout)
-			err := n.api.RequireLevel(bounded, proto.LevelWorkflows, "the field Limits of "+h.Kind())
-			cancel()
-			return err
-		}
-	}
-	return nil
-}
-
 // declareLimits notifies the ledger of the limits of this node's actions.
 func (n *Node) declareLimits() {
 	for kind, o := range n.offers.Load().byKind {
@@ -294,11 +277,6 @@ func (n *Node) acquireForTask(ctx *runner.Context, h any, r nodeapi.LeaveRequest
 	handler, l := h.(Handler), limitsOf(h) //nolint:forcetypeassert // only an Action has limits
 	if err := l.check(); err != nil {
 		return nil, nil, fault.NeverRan(fmt.Errorf("%w: %s: %w", ErrInvalid, handler.Kind(), err), fault.Permanent)
-	}
-	if err := n.checkLevelOfLimits(ctx, handler); errors.Is(err, ErrInvalid) {
-		return nil, nil, fault.NeverRan(err, fault.Permanent)
-	} else if err != nil {
-		return nil, nil, fault.NeverRan(err, fault.Refused)
 	}
 
 	switch permit, place, err := n.limits.AcquireForTask(ctx, handler.Kind(), l.gate(), r); {

@@ -336,10 +336,6 @@ func (n *Node) connect(ctx context.Context) (err error) {
 
 	n.session.Store(s)
 	n.api.WatchCertificates = s.WatchCertificates
-	if err := n.checkLevelOfLimits(ctx, n.cfg.Handlers...); err != nil {
-		n.endMembership(ctx, hubTimeout)
-		return err
-	}
 	n.offerToLedger()
 	return nil
 }

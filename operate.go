@@ -100,9 +100,6 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 		return "", fmt.Errorf("%w: fork of %s: %w", ErrInvalid, id, err)
 	}
 
-	if err := o.checkLevel(ctx, n); err != nil {
-		return "", err
-	}
 	return record.RunID(f.ID), n.durableRuns.Fork(ctx, f)
 }
 

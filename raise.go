@@ -95,9 +95,6 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 		if err := cmp.Or(n.checkDurableRaise(e.Name), n.api.RequireStorage("event", e.Name)); err != nil {
 			return nil, err
 		}
-		if err := o.checkLevel(ctx, n); err != nil {
-			return nil, err
-		}
 
 		if n.endpoint == nil && n.refusesCaller(ctx) { // the run could only be here
 			return nil, ErrLeft

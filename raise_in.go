@@ -61,7 +61,7 @@ func (e *Event[In, Out]) RaiseIn(ctx context.Context, tx Tx, in In, opts ...Rais
 
 // raiseInto adds a run with an encoded input to a transaction.
 func (n *Node) raiseInto(ctx context.Context, sink txwork.Sink, event string, version int, input []byte, o *raiseOptions) (_ record.RunID, err error) {
-	if err := errors.Join(n.checkDurableRaise(event), n.api.RequireStorage("event", event), txwork.CheckLevel(ctx, &n.api, "RaiseIn")); err != nil {
+	if err := errors.Join(n.checkDurableRaise(event), n.api.RequireStorage("event", event)); err != nil {
 		return "", err
 	}
 

@@ -1,12 +1,9 @@
 package distgear
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"time"
 
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
@@ -25,8 +22,7 @@ type raiseOptions struct {
 
 	fromDurableRun bool // see fromRunOption
 
-	// workflow names an option that only durable events have, from proto.LevelWorkflows on. Empty means
-	// that there is none.
+	// workflow names an option that only durable events have. Empty means that there is none.
 	workflow string
 	faults   []error
 }
@@ -53,14 +49,6 @@ func (o *raiseOptions) runSpec(event string, version int, id record.RunID, input
 		ID: string(id), Kind: event, Key: o.key, Input: input, Delay: o.delay, Trace: o.trace, Version: version, Generated: o.id == "",
 		Raising: o.raising, FromDurableRun: o.fromDurableRun,
 	}
-}
-
-// checkLevel returns an error if the cluster's hubs would not understand the options.
-func (o *raiseOptions) checkLevel(ctx context.Context, n *Node) error {
-	if o.workflow == "" && o.key == "" {
-		return nil
-	}
-	return n.api.RequireLevel(ctx, proto.LevelWorkflows, cmp.Or(o.workflow, "Key"))
 }
 
 type (

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/base/codec"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs"
@@ -171,25 +170,11 @@ func encodeWithin(what string, v any, limit int) ([]byte, error) {
 	return b, nil
 }
 
-// requireTalk returns ErrInvalid unless the run is durable and the hubs understand what. A hub that does not
-// answer must not fail the run, so requireTalk asks until this node has stopped working on it.
+// requireTalk returns ErrInvalid unless the run is durable.
 func (r *Run) requireTalk(what string) error {
 	if !r.inner.Durable() {
 		return fmt.Errorf("%w: %s is for durable events, and %s is not one", ErrInvalid, what, r.inner.Event())
 	}
 
-	for !r.node.api.HasLevel(proto.LevelWorkflows) {
-		ctx, cancel := context.WithTimeout(context.Background(), hubTimeout)
-		err := r.node.api.RequireLevel(ctx, proto.LevelWorkflows, what)
-		cancel()
-		if err == nil || errors.Is(err, ErrInvalid) {
-			return err
-		}
-
-		if err := r.inner.Stopped(); err != nil {
-			return err
-		}
-		time.Sleep(runs.PlacementRetry)
-	}
 	return nil
 }

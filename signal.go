@@ -9,7 +9,6 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/ids"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/durable"
@@ -116,9 +115,6 @@ func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
 		return n.durableRuns.Signal(ctx, string(id), journal.Signal{Name: m.Name, Value: m.Value})
 	}
 
-	if err := n.api.RequireLevel(ctx, proto.LevelWorkflows, "Signal.ID"); err != nil {
-		return err
-	}
 	return n.durableRuns.Tell(ctx, string(id), &m)
 }
 
@@ -138,9 +134,6 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: signal to run %s: %w", ErrInvalid, id, err)
-	}
-	if err := n.api.RequireLevel(ctx, proto.LevelWorkflows, "AskRun"); err != nil {
-		return err
 	}
 
 	if m.ID == "" {

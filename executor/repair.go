@@ -132,9 +132,7 @@ func (r *taskRepair) prepare(ctx context.Context) error {
 		if r.queue == nil {
 			return fmt.Errorf("%w: executor %q is not durable, so the hubs have none of its tasks", distgear.ErrInvalid, r.executor)
 		}
-		if r.deleter, err = repair.NewDeleter(ctx, api, r.queue.Object(), r.spec.DryRun); err != nil {
-			return err
-		}
+		r.deleter = repair.NewDeleter(r.queue.Object(), r.spec.DryRun)
 	}
 
 	for _, id := range r.spec.IDs {
@@ -147,7 +145,7 @@ func (r *taskRepair) prepare(ctx context.Context) error {
 	}
 	slices.SortStableFunc(r.ids, func(a, b string) int { return cmp.Compare(r.found[a].number, r.found[b].number) })
 
-	if action := r.spec.Filter.Action; len(r.ids) == 0 && action != "" && r.queue != nil && api.HasLevel(proto.LevelChecks) {
+	if action := r.spec.Filter.Action; len(r.ids) == 0 && action != "" && r.queue != nil {
 		if err := repair.CheckName(ctx, api, runlog.PauseTarget{Action: action}); err != nil {
 			return err
 		}

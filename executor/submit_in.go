@@ -6,7 +6,6 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/node/tasks"
-	"github.com/distgear/distgear/internal/node/txwork"
 )
 
 // SubmitIn submits a task to a durable executor as part of a transaction, and returns its ID. If the transaction
@@ -54,9 +53,6 @@ func (e *core) submitInto(ctx context.Context, tx distgear.Tx, j *tasks.Job) err
 		return fmt.Errorf("%w: SubmitIn is for durable executors: set Config.Durable", distgear.ErrInvalid)
 	case tx.Sink().Node() != e.api:
 		return fmt.Errorf("%w: the executor belongs to another node than the transaction", distgear.ErrInvalid)
-	}
-	if err := txwork.CheckLevel(ctx, e.api, "SubmitIn"); err != nil {
-		return err
 	}
 
 	w, err := tasks.Note(e.api, e.queue, e.name, j)

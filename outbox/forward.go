@@ -262,9 +262,6 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 		return false, f.awaitRemoval()
 	}
 
-	if err := f.node.RequireLevel(ctx, rowLevel, "an outbox"); err != nil {
-		return false, err
-	}
 	if f.marks, err = f.store.load(ctx, o.key); err != nil {
 		return false, err
 	}

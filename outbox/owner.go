@@ -74,10 +74,6 @@ func (o *Outbox) TakeOver(ctx context.Context) error {
 }
 
 func (f *forwarder) takeOver(ctx context.Context) error {
-	if err := f.node.RequireLevel(ctx, rowLevel, "an outbox"); err != nil {
-		return err
-	}
-
 	for { // a claim has no effect if the owner has changed meanwhile
 		o, err := f.table.probe(ctx)
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
@@ -20,9 +19,6 @@ const erasureOverdue = time.Hour
 
 // checkPauses adds a note for each pause, and the findings about pauses and deletions that do not take effect.
 func (h *Health) checkPauses(ctx context.Context, n *distgear.Node) {
-	if !h.Alone && h.Ledger.Level < int(proto.LevelChecks) {
-		return
-	}
 	page, err := durable.ClientOf(nodeapi.Of(n)).ReadPauses(ctx, nil)
 	if err != nil {
 		return

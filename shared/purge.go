@@ -7,7 +7,6 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/spelling"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/internal/node/repair"
@@ -39,7 +38,7 @@ func PurgeQueue(ctx context.Context, n *distgear.Node, name string, p Purge, pro
 	// first. A full disk refuses that, but must not prevent the purge, and the second request reports it.
 	api := nodeapi.Of(n)
 	erase := func() error {
-		if p.DryRun || !api.HasLevel(proto.LevelChecks) {
+		if p.DryRun {
 			return nil
 		}
 		return repair.Erase(ctx, durable.ClientOf(api).Object())

@@ -12,7 +12,6 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -58,7 +57,7 @@ func CommitJSON(ctx context.Context, n *distgear.Node, transaction []byte) (json
 		for j := range list {
 			st, listName := &list[j], [...]string{"if", "read", "then"}[i]
 			place := fmt.Sprintf("%s[%d]", listName, j)
-			if err := st.compile(listName, objects.RoundsNumbers(nodeapi.Of(n))); err != nil {
+			if err := st.compile(listName); err != nil {
 				faults = append(faults, &StepError{place, fmt.Errorf("%w: %w", ErrInvalid, err)})
 			}
 			steps, places[&st.named] = append(steps, &st.named), place

@@ -154,8 +154,8 @@ func orZero[T any](p *T) (v T) {
 	return v
 }
 
-// compile checks a step of a list, and sets st.named. rounds is the result of objects.RoundsNumbers.
-func (st *jsonStep) compile(list string, rounds bool) error {
+// compile checks a step of a list, and sets st.named.
+func (st *jsonStep) compile(list string) error {
 	f, err := st.form(list)
 	if err != nil {
 		return err
@@ -169,8 +169,7 @@ func (st *jsonStep) compile(list string, rounds bool) error {
 		ID:  orZero(st.ID), Capacity: orZero(st.Capacity),
 	}
 
-	st.named.Pattern, err = match.Reader{Rounds: rounds}.FromJSON(st.Match)
-	if err = objects.FitToLevel(rounds, &st.named.Pattern, err); err != nil {
+	if st.named.Pattern, err = (match.Reader{}).FromJSON(st.Match); err != nil {
 		return fmt.Errorf("match: %w", err)
 	}
 	return errors.Join(st.checkName(list), st.compileTTL(), st.compileOperands())

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
-	"math"
 	"math/big"
 	"math/rand/v2"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
@@ -152,47 +150,11 @@ func TestNumbers_OfOtherTypes(t *testing.T) {
 	}
 }
 
-func TestNumbers_BelowTheirLevel(t *testing.T) {
-	n := join(t, distgear.Config{Name: "a", Serve: "127.0.0.1:0", MaxLevel: int(proto.LevelDeploys - 1)})
-	ctx, s := t.Context(), space.New[amount](n, "amounts")
-	_, err := s.Write(ctx, amount{N: beyond(1), Small: math.MaxUint64})
-	must(t, err)
-	expect(t, "1")(s.Count(ctx, space.Eq("Small", uint64(math.MaxUint64)), space.Greater("N", 5), space.AtMost("N", math.MaxFloat64)))
-
-	_, err = s.Count(ctx, space.Eq("N", beyond(2)))
-	_, jsonErr := shared.CommitJSON(ctx, n, countJSON(beyond(2), 0))
-	for _, err := range []error{err, jsonErr} {
-		if is(t, err, shared.ErrInvalid); !strings.Contains(err.Error(), "feature level 8") {
-			t.Error(err)
-		}
-	}
-}
-
 func mustParse(t *testing.T, text string) space.Pattern {
 	t.Helper()
 	p, err := space.Parse(text)
 	must(t, err)
 	return p
-}
-
-// 10^20 has the digits of a float64, and is the same float64 as the integers around it.
-func TestNumbers_LongIntegersBelowTheirLevel(t *testing.T) {
-	n := join(t, distgear.Config{Name: "a", Serve: "127.0.0.1:0", MaxLevel: int(proto.LevelDeploys - 1)})
-	ctx, s := t.Context(), space.New[amount](n, "amounts")
-	round := new(big.Int).Exp(big.NewInt(10), big.NewInt(20), nil)
-	_, err := s.Write(ctx, amount{N: new(big.Int).Add(round, big.NewInt(1)), Float: 1e20})
-	must(t, err)
-
-	for _, p := range []space.Pattern{
-		space.Eq("N", round), space.AtMost("N", json.Number(round.String())), space.Greater("N", new(big.Int).Neg(round)), mustParse(t, "n="+round.String()),
-	} {
-		_, err := s.Count(ctx, p)
-		is(t, err, shared.ErrInvalid)
-	}
-	_, err = shared.CommitJSON(ctx, n, countJSON(round, 1))
-	is(t, err, shared.ErrInvalid)
-
-	expect(t, "1")(s.Count(ctx, space.Eq("Float", 1e20), space.Greater("N", 9e19), mustParse(t, "n>9e19 float="+round.String())))
 }
 
 func TestParse_RoundsForFloats(t *testing.T) {
@@ -202,22 +164,18 @@ func TestParse_RoundsForFloats(t *testing.T) {
 		Lists  map[string][]float64
 		Exact  json.Number
 	}
-	for _, level := range []proto.Level{proto.LevelDeploys - 1, proto.LevelDeploys} {
-		n := join(t, distgear.Config{Name: "a", Serve: "127.0.0.1:0", MaxLevel: int(level)})
-		ctx, s := t.Context(), space.New[point](n, "points")
-		const long = "0.10000000000000001"
-		_, err := space.New[json.RawMessage](n, "points").Write(ctx, fmt.Appendf(nil, `{"X": %s, "a.b": %[1]s, "Lists": {"k": [%[1]s]}, "Exact": %[1]s}`, long))
-		must(t, err)
+	n := join(t, distgear.Config{Name: "a", Serve: "127.0.0.1:0"})
+	ctx, s := t.Context(), space.New[point](n, "points")
+	const long = "0.10000000000000001"
+	_, err := space.New[json.RawMessage](n, "points").Write(ctx, fmt.Appendf(nil, `{"X": %s, "a.b": %[1]s, "Lists": {"k": [%[1]s]}, "Exact": %[1]s}`, long))
+	must(t, err)
 
-		for _, text := range []string{"x=0.1", "x=" + long, "x<=0.1", "a.b=0.1", "lists.k=[0.1]", "exact=" + long} {
-			if count, err := s.Count(ctx, mustParse(t, text)); count != 1 || err != nil {
-				t.Errorf("level %d, %s: %d, %v", level, text, count, err)
-			}
-		}
-		_, err = shared.CommitJSON(ctx, n, []byte(`{"if": [{"space": "points", "match": {"X": `+long+`}, "count": 1}]}`))
-		must(t, err)
-		if level == proto.LevelDeploys {
-			expect(t, "0")(s.Count(ctx, mustParse(t, "exact=0.1")))
+	for _, text := range []string{"x=0.1", "x=" + long, "x<=0.1", "a.b=0.1", "lists.k=[0.1]", "exact=" + long} {
+		if count, err := s.Count(ctx, mustParse(t, text)); count != 1 || err != nil {
+			t.Errorf("%s: %d, %v", text, count, err)
 		}
 	}
+	_, err = shared.CommitJSON(ctx, n, []byte(`{"if": [{"space": "points", "match": {"X": `+long+`}, "count": 1}]}`))
+	must(t, err)
+	expect(t, "0")(s.Count(ctx, mustParse(t, "exact=0.1")))
 }

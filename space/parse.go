@@ -45,9 +45,9 @@ type parsed struct {
 }
 
 func (b *termBuilder) addParsed(p *parsed) error {
-	// Parse knew neither the type of the space nor the feature level.
-	terms, r := p.terms, match.Reader{Rounds: b.rounds, IsFloat: b.fields.isFloat}
-	if slices.ContainsFunc(terms, func(t tuples.Term) bool { return t.Exact && (r.Rounds || r.IsFloat(t.Path)) }) {
+	// Parse did not know the type of the space.
+	terms, r := p.terms, match.Reader{IsFloat: b.fields.isFloat}
+	if slices.ContainsFunc(terms, func(t tuples.Term) bool { return t.Exact && r.IsFloat(t.Path) }) {
 		rounded, err := r.Parse(p.text)
 		if err != nil {
 			return err

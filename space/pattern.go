@@ -6,8 +6,6 @@ import (
 	"reflect"
 
 	"github.com/distgear/distgear/internal/machine/tuples"
-	"github.com/distgear/distgear/internal/node/nodeapi"
-	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -141,7 +139,7 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 		return sel, s.entries.err
 	}
 
-	b := termBuilder{fields: s.fields, rounds: objects.RoundsNumbers(nodeapi.Of(s.node))}
+	b := termBuilder{fields: s.fields}
 	for i := range patterns {
 		switch p := &patterns[i]; p.kind {
 		case idPattern:
@@ -162,7 +160,7 @@ func (s *Space[T]) compile(patterns []Pattern) (sel selector[T], err error) {
 	}
 
 	sel.Terms = b.terms
-	if err = objects.FitToLevel(b.rounds, &sel.Pattern, err); err != nil {
+	if err != nil {
 		return sel, fmt.Errorf("%w: a pattern for space %q: %w", shared.ErrInvalid, s.Name(), err)
 	}
 	sel.Normalize()

@@ -22,7 +22,6 @@ import (
 // struct, slice or map becomes a term for each of its parts.
 type termBuilder struct {
 	fields *fieldTable
-	rounds bool // see objects.RoundsNumbers
 	terms  []tuples.Term
 }
 
@@ -382,8 +381,6 @@ func (b *termBuilder) keyOf(text string, isTime bool) (t tuples.Type, key string
 		t = tuples.String
 	case text == "true" || text == "false":
 		t = tuples.Bool
-	case b.rounds && tuples.IsLongInteger(text):
-		return tuples.Number, "", tuples.ErrNotPlain
 	default:
 		key, err = tuples.NumberKey(text)
 		return tuples.Number, key, err

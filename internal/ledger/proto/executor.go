@@ -24,7 +24,7 @@ const (
 	// VerbWorkerOffer makes the session a worker, which can do what the offer in Val says. Key: for RunsExecutor
 	// B bytes of taskqueue.KindGate, from LevelWorkflows on, and
 	// a list of runlog.Retention. For others it is taskqueue.WorkerNews, which from LevelDeploys on replace Val.
-	// Answer: OK, where Num is NewsApplied if they have.
+	// Answer: OK. Its Num is 1 if they have, which nodes of 0.5.0 check.
 	VerbWorkerOffer
 
 	// VerbWorkerWithdraw ends that. Answer: OK.
@@ -151,9 +151,6 @@ const (
 	SubmitRaising                  // with SubmitRuns, from LevelWorkflows on: a single run, and Val begins with its runlog.Raising
 	SubmitFixesTimeout             // from LevelChecks on: see taskqueue.Spec.FixedTimeout. Older hubs ignore it
 )
-
-// NewsApplied is Num of the answer to VerbWorkerOffer.
-const NewsApplied = 1
 
 // A of VerbScheduleRemove.
 const (

@@ -24,7 +24,7 @@ func (x *Executor) applyWorkerNews(c *Call) {
 	if len(news.Parts) > 0 {
 		x.queue.ReviewDeclarations(0)
 	}
-	x.reply(c, machine.OK, proto.NewsApplied, 0)
+	x.reply(c, machine.OK, 1, 0) // see proto.VerbWorkerOffer
 }
 
 // deepen handles proto.TasksAwaited.

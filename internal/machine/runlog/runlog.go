@@ -77,10 +77,6 @@ const maxKept = 32 << 10
 // RecordedSize returns an upper bound on the space that a unit of n bytes takes in a journal.
 func RecordedSize(n int) int { return n + binary.MaxVarintLen32 }
 
-// Keeps reports whether an ended run keeps a journal and input of n bytes together. If so, it needs
-// no summary.
-func Keeps(n int) bool { return n <= maxKept }
-
 // maxPanics is the number of consecutive panics, without a unit between them, that parks a run (D9).
 const maxPanics = 3
 
@@ -332,7 +328,7 @@ func (r *Run) End(summary, input []byte, keep bool) {
 		r.ensureExtra().summary = summary
 	}
 
-	if keep = keep || len(r.Units()) > 0 && Keeps(len(r.journal)+len(input)); !keep {
+	if keep = keep || len(r.Units()) > 0 && len(r.journal)+len(input) <= maxKept; !keep {
 		r.journal = nil
 	} else {
 		r.ensureExtra().input = input

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -51,28 +50,6 @@ func NumberKey(text string) (string, error) {
 // IsExact reports whether a term of the pattern has Field.Exact set.
 func (p *Pattern) IsExact() bool {
 	return slices.ContainsFunc(p.Terms, func(t Term) bool { return t.Exact })
-}
-
-// IsLongInteger reports whether a JSON value is an integer beyond 64 bits, without point or exponent. Such a
-// number may be plain, as 10^20 is, but it shares its rounded key with the integers around it.
-func IsLongInteger(value string) bool {
-	_, _, fits := parseInteger(value)
-	return !fits && isDigits(strings.TrimPrefix(value, "-"))
-}
-
-// ErrNotPlain is the error for a pattern that needs Field.Exact where that is not available.
-var ErrNotPlain = errors.New("one of its numbers is neither an integer of 64 bits nor a float64, and would be rounded")
-
-// Round clears Field.Exact in all terms. It returns ErrNotPlain if that would round a number of the pattern.
-func (p *Pattern) Round() error {
-	for i := range p.Terms {
-		t := &p.Terms[i]
-		if t.Exact && max(len(t.From), len(t.To)) > roundedKeyLen+1 { // a range adds one byte to exclude a key
-			return ErrNotPlain
-		}
-		t.Exact = false
-	}
-	return nil
 }
 
 // appendExactKey is AppendKey for the type Number with Field.Exact.
@@ -227,4 +204,11 @@ func (d *decimal) appendDigitsKey(b []byte) []byte {
 		}
 	}
 	return b
+}
+
+// IsLongInteger reports whether a JSON value is an integer beyond 64 bits, without point or exponent. Such a
+// number may be plain, as 10^20 is, but it shares its rounded key with the integers around it.
+func IsLongInteger(value string) bool {
+	_, _, fits := parseInteger(value)
+	return !fits && isDigits(strings.TrimPrefix(value, "-"))
 }

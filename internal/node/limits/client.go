@@ -56,7 +56,6 @@ type Client struct {
 
 	mu          sync.Mutex
 	left        bool
-	awaitsLevel bool // see ensureOpen
 	declared    map[string]taskqueue.Gate
 	lastRequest uint64
 	waits       map[uint64]*Wait            // by request; those that have no leave yet
@@ -109,38 +108,9 @@ func (c *Client) declare(kind string, limits taskqueue.Gate) {
 	}
 
 	c.declared[kind] = limits
-	if c.ensureOpen() {
+	if c.exec.EnsureOpen() {
 		c.sendDeclaration(kind)
 	}
-}
-
-// ensureOpen is ledger.Executor.EnsureOpen, but first waits for the feature level: hubs that have just started
-// would drop the operations. It is called with mu held.
-func (c *Client) ensureOpen() bool {
-	if c.exec.Session() != 0 || c.node.HasLevel(proto.LevelWorkflows) {
-		return c.exec.EnsureOpen()
-	}
-	if c.awaitsLevel || c.left {
-		return false
-	}
-
-	c.awaitsLevel = true
-	c.node.Pool.Go(call(func() {
-		ctx := c.exec.Context()
-		for c.node.RequireLevel(ctx, proto.LevelWorkflows, "Limits") != nil {
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-				return
-			}
-		}
-
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.awaitsLevel = false
-		c.exec.EnsureOpen()
-	}))
-	return false
 }
 
 func (c *Client) sendDeclaration(kind string) {
@@ -259,7 +229,7 @@ func (c *Client) ask(w *Wait) *Wait {
 	switch {
 	case c.left || w.isLifted(): // Changed may have come since the caller has looked
 		w.end()
-	case c.ensureOpen():
+	case c.exec.EnsureOpen():
 		w.send()
 	}
 	return w

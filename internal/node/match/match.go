@@ -25,10 +25,6 @@ import (
 
 // A Reader reads patterns. With the zero value, all their numbers are exact.
 type Reader struct {
-	// Rounds is set if the hubs cannot compare exactly. A number with a point or an exponent then stands for the
-	// nearest float64, and an integer beyond 64 bits is refused with tuples.ErrNotPlain.
-	Rounds bool
-
 	// IsFloat reports whether the numbers of a field are rounded in any case. Nil means that none are.
 	IsFloat func(path string) bool
 }
@@ -316,11 +312,7 @@ func (b *builder) fieldAndKey(path string, v operand) (tuples.Field, string, err
 		return f, key, err
 	}
 
-	isFloat := b.IsFloat != nil && b.IsFloat(path)
-	if b.Rounds && !isFloat && tuples.IsLongInteger(v.json) {
-		return f, "", tuples.ErrNotPlain
-	}
-	if b.Rounds || isFloat {
+	if b.IsFloat != nil && b.IsFloat(path) {
 		if rounded, inRange := tuples.AppendKey(nil, typ, v.json); inRange {
 			f.Exact, key = false, string(rounded)
 		}

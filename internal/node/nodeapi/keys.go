@@ -1,12 +1,9 @@
 package nodeapi
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -29,38 +26,13 @@ func (n *Node) OthersSeal() bool {
 	return n.MembersHandling != nil && len(n.MembersHandling(sealed.KindSeals)) > 0
 }
 
-// KeyForWork returns SealingKey for new work that the members with a kind will do. Its error is that of CheckPlain,
-// or says that the hubs do not understand sealed work.
-func (n *Node) KeyForWork(ctx context.Context, kind string) (*seal.Key, error) {
-	k := n.SealingKey()
-	if k == nil {
-		return nil, n.CheckPlain(kind)
+// KeyForWork returns SealingKey for new work that the members with a kind will do. Its error is that of CheckPlain.
+func (n *Node) KeyForWork(kind string) (*seal.Key, error) {
+	if k := n.SealingKey(); k != nil {
+		return k, nil
 	}
-	return k, n.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
+	return nil, n.CheckPlain(kind)
 }
-
-// KeyForPlainWork returns SealingKey for what this node makes of a durable run or task that is plain: its journal, its
-// children and its outcome. Below the level of sealed work it returns nil, because a refusal would fail work that
-// the ledger has accepted from another node. An error means that the hub has not stated its level.
-func (n *Node) KeyForPlainWork(ctx context.Context) (*seal.Key, error) {
-	k := n.SealingKey()
-	if k == nil {
-		return nil, nil
-	}
-
-	err := n.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
-	if !errors.Is(err, fault.ErrInvalid) || ctx.Err() != nil {
-		return k, err
-	}
-
-	warning, _ := n.Value(plainWarningKey{}, func() any { return new(sync.Once) }).(*sync.Once)
-	warning.Do(func() {
-		n.Logger.Warn("runs and tasks that were begun without a key stay unencrypted (logged once)", "why", err)
-	})
-	return nil, nil
-}
-
-type plainWarningKey struct{}
 
 // CheckPlain returns an error if this node has no key, and all members that handle a kind seal.
 func (n *Node) CheckPlain(kind string) error {

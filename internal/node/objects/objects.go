@@ -266,8 +266,6 @@ func mismatchError(kind *ledger.KindError) error {
 		advice = "use another name, all kinds share them"
 	case resizes && kind.SameNode:
 		advice = "this node uses it with both; say the same"
-	case resizes:
-		advice = fmt.Sprintf("a change of size needs feature level %d, which the cluster has not reached: upgrade all hubs, and start none with --max-level", proto.LevelDeploys)
 	case kind.Have == proto.KindQueue:
 		advice = "a queue cannot gain or lose its bound; say the same, or use another name"
 	default:

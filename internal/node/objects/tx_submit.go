@@ -36,7 +36,7 @@ func (tx *Tx) Add(ctx context.Context, w *txwork.Work) (err error) {
 	if txwork.IsLocal(node, w.Executor) {
 		p.queue = txwork.LocalQueueOf(node, w.Executor)
 		err = p.admitLocally(tx.parts)
-	} else if err = node.RequireLevel(ctx, proto.LevelWorkflows, "work in a transaction"); err == nil {
+	} else {
 		p.op, err = w.Prepare(ctx, node, 0)
 	}
 	if err != nil {

@@ -23,13 +23,8 @@ type Deleter struct {
 	dryRun   bool
 }
 
-// NewDeleter returns a Deleter, or an error if the cluster's feature level has no deletions.
-func NewDeleter(ctx context.Context, node *nodeapi.Node, executor *ledger.Object, dryRun bool) (*Deleter, error) {
-	if err := node.RequireLevel(ctx, proto.LevelChecks, "deleting"); err != nil {
-		return nil, err
-	}
-	return &Deleter{executor, dryRun}, nil
-}
+// NewDeleter returns a Deleter for the tasks or runs of an executor.
+func NewDeleter(executor *ledger.Object, dryRun bool) *Deleter { return &Deleter{executor, dryRun} }
 
 // One operation names at most so many descendants, or about so many bytes of their IDs.
 const (

@@ -16,11 +16,8 @@ import (
 // command goes to no node. The parent's node raises the child, or undoes it, and watches for its end. Doing
 // that again finds the same run, so a new owner of the parent needs no node's memory.
 
-// isChild reports whether a step is a child. An owner of an earlier release would ask a node about the step,
-// so while there may be one, the step is a command to a node as it was then.
-func (d *drive) isChild(s *Step) bool {
-	return s.Durable && d.host.StartChild != nil && (d.run.durable == nil || !d.run.durable.HasOlderPeers)
-}
+// isChild reports whether a step is a child.
+func (d *drive) isChild(s *Step) bool { return s.Durable && d.host.StartChild != nil }
 
 // startChild is sendAttempt for a child.
 func (d *drive) startChild(a *attempt) SentCommand {

@@ -118,39 +118,19 @@ func (l *listing) readFirstPages(ctx context.Context) {
 	}
 
 	var wg sync.WaitGroup
-	wg.Go(func() { l.readFirstOfLedger(ctx, l.filter) })
+	wg.Go(func() { l.readFirstOfLedger(ctx) })
 	l.readNodes(ctx)
 	wg.Wait()
-
-	// A node remembers the state that a durable run had there. Unless it says that the run is durable, only
-	// the ledger's record shows that this state is out of date.
-	if l.olderNode && l.byState && l.ledgerErr == nil {
-		l.readFirstOfLedger(ctx, filter{Events: l.filter.Events})
-	}
 }
 
-// readFirstOfLedger begins the queries for a filter. It sets only states, byState, queries, offered and ledgerErr.
-func (l *listing) readFirstOfLedger(ctx context.Context, f filter) {
+// readFirstOfLedger begins the queries. It sets only states, byState, queries, offered and ledgerErr.
+func (l *listing) readFirstOfLedger(ctx context.Context) {
 	if l.at.ledger.part == pastLedger {
 		return
 	}
 
-	states := f.ledgerStates()
-	if i := slices.Index(states, taskqueue.NotOK); i >= 0 {
-		bounded, cancel := context.WithTimeout(ctx, ledgerPatience)
-		defer cancel()
-
-		var known bool
-		if known, l.ledgerErr = l.Durable.ListsNotOK(bounded); l.ledgerErr != nil {
-			return
-		}
-		if !known { // such a ledger has no archive either
-			states[i] = "ended"
-		}
-	}
-
-	l.states, l.byState, l.queries = states, len(f.States) > 0, nil
-	for _, event := range f.ledgerEvents() {
+	l.states, l.byState = l.filter.ledgerStates(), len(l.filter.States) > 0
+	for _, event := range l.filter.ledgerEvents() {
 		l.queries = append(l.queries, &ledgerCursor{event: event, after: l.at.ledger.after()})
 	}
 	for _, q := range l.queries {
@@ -167,15 +147,11 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 
 	state, runs := l.states[0], l.filter.ledgerQuery()
 	runs.Stored = l.replaced != nil
-	if len(l.states) > 1 { // an older hub then lists all states
+	if len(l.states) > 1 {
 		state, runs.States = "", l.states
 	}
 
 	page, err := l.Durable.List(ctx, q.event, state, runs, q.after)
-	if err == nil && !page.Searched && l.filter.Labels[runlog.ScheduleLabel] != "" {
-		// Such a hub has no labels, so its runs rightly match no other search by label.
-		err = fmt.Errorf("%w: the hub is of a release that does not list the runs of a schedule: upgrade it", fault.ErrInvalid)
-	}
 	if err != nil {
 		l.ledgerErr = err
 		for _, other := range l.queries {
@@ -194,9 +170,9 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 	page.Tasks = slices.DeleteFunc(page.Tasks, func(t proto.TaskState) bool { return t.Replaced })
 
 	q.tasks, q.after = append(q.tasks, page.Tasks...), page.Next
-	q.done = q.after == "" || !page.Searched && len(l.filter.Labels) > 0
+	q.done = q.after == ""
 	for i := range page.Tasks {
-		l.offered[record.RunID(page.Tasks[i].ID)], q.since = true, time.UnixMilli(page.Tasks[i].Submitted)
+		l.offered[record.RunID(page.Tasks[i].ID)] = true
 	}
 }
 
@@ -225,11 +201,9 @@ func (l *listing) readNodes(ctx context.Context) {
 			continue
 		}
 
-		marked := len(page.Durable) == len(page.Runs)
-		l.olderNode = l.olderNode || !marked
 		for j, rec := range page.Runs {
 			if l.filter.hasEvent(rec.Event) {
-				l.addFromNode(&nodeRun{Run: rec, marked: marked, durable: marked && page.Durable[j]})
+				l.addFromNode(&nodeRun{Run: rec, durable: page.Durable[j]})
 			}
 		}
 		if page.Next != nil {
@@ -272,11 +246,7 @@ func (f Finder) CountStuck(ctx context.Context) int {
 	for _, at := range f.Registry.host.LiveNodes() {
 		wg.Go(func() {
 			page, _ := f.Registry.askForPage(ctx, at, pageRequest{Only: record.Stuck})
-			for i := range page.Runs {
-				if page.Runs[i].State == record.Stuck { // an older node lists all
-					stuck.Add(1)
-				}
-			}
+			stuck.Add(int64(len(page.Runs)))
 		})
 	}
 	wg.Wait()
@@ -291,15 +261,11 @@ func (g *Registry) askForPage(ctx context.Context, at membership.Place, req page
 
 	in, _ := json.Marshal(req) // a number and strings
 	rep := g.askNode(ctx, at, kindPage, in)
-	var into any = &page
-	if rep.Outcome == wire.NeverRan { // an earlier release lacks kindPage, and has one page for any cursor
-		rep, into = g.askNode(ctx, at, kindList, nil), &page.Runs
-	}
 
 	if rep.Outcome == wire.NeverRan {
 		return page, true
 	}
-	answered = rep.Outcome == wire.OK && json.Unmarshal(rep.Payload, into) == nil
+	answered = rep.Outcome == wire.OK && json.Unmarshal(rep.Payload, &page) == nil && len(page.Durable) == len(page.Runs)
 	return page, answered
 }
 

@@ -33,7 +33,7 @@ type listing struct {
 	resumed bool      // the listing has begun at a cursor
 
 	queries  []*ledgerCursor       // the queries of the ledger that have runs or further pages
-	offered  map[record.RunID]bool // the runs that the ledger has listed, until they are taken; for ever if olderNode
+	offered  map[record.RunID]bool // the runs that the ledger has listed, until they are taken
 	inLedger map[uint64]struct{}   // the numbers of the runs that were taken outside the ledger's archive
 
 	nodes        []nodeCursor              // the nodes that have further pages
@@ -45,7 +45,6 @@ type listing struct {
 
 	ledgerErr error    // why a page of the ledger is missing
 	silent    []string // the nodes of which a page is missing
-	olderNode bool     // a node has not said which of its runs are durable
 }
 
 // ledgerCursor is one query of the ledger, and says where it continues.
@@ -54,8 +53,7 @@ type ledgerCursor struct {
 
 	tasks []proto.TaskState // read and not yet taken
 	after string
-	done  bool      // no page follows
-	since time.Time // the query was read back to this time; zero: it has found no run yet
+	done  bool // no page follows
 }
 
 // place returns the place up to which the query has no further run.
@@ -64,11 +62,6 @@ func (c *ledgerCursor) place() ledgerPlace {
 		return placeOfTask(&c.tasks[0]).previous()
 	}
 	return parseLedgerPlace(c.after)
-}
-
-// mayHave reports whether a further page may have a run that began after a time.
-func (c *ledgerCursor) mayHave(after time.Time) bool {
-	return !c.done && (c.since.IsZero() || !c.since.Before(after))
 }
 
 // nodeCursor says where the list of a node continues.
@@ -80,7 +73,7 @@ type nodeCursor struct {
 // nodeRun is a run as a node lists it.
 type nodeRun struct {
 	record.Run
-	marked, durable bool // the node has said whether the run is durable, and what
+	durable bool
 }
 
 func (r *nodeRun) place() listCursor { return listCursor{r.Started.UnixNano(), r.ID} }
@@ -119,9 +112,6 @@ func (l *listing) takeReady() (ready []placedRun, _ missingPage) {
 		read, more := l.nodesRead()
 		switch n := l.firstOfNodes(); {
 		case n != nil && (q == nil || !n.Started.Before(head.Started)):
-			if unread := l.queryThatMayHave(n); unread != nil {
-				return ready, missingPage{query: unread}
-			}
 			add(l.takeFromNodes())
 		case more && (q == nil || head.Started.UnixNano() <= read.Started):
 			return ready, missingPage{nodes: true}
@@ -202,9 +192,7 @@ func (l *listing) takeFromLedger(q *ledgerCursor) bool {
 	t := &q.tasks[0]
 	q.tasks = q.tasks[1:]
 	l.passLedger(placeOfTask(t))
-	if !l.olderNode {
-		delete(l.offered, record.RunID(t.ID))
-	}
+	delete(l.offered, record.RunID(t.ID))
 
 	// A run comes again if it has moved to the archive.
 	if _, listed := l.inLedger[t.Number]; listed {
@@ -246,19 +234,6 @@ func (l *listing) firstOfNodes() *nodeRun {
 		return nil
 	}
 	return l.fromNodes[0]
-}
-
-// queryThatMayHave returns a query whose next page may show that the run of an older node is durable, or nil.
-func (l *listing) queryThatMayHave(n *nodeRun) *ledgerCursor {
-	if n.marked || l.offered[n.ID] {
-		return nil
-	}
-	for _, q := range l.queries {
-		if q.mayHave(n.Started.Add(-listClockSkew)) {
-			return q
-		}
-	}
-	return nil
 }
 
 // takeFromNodes takes the nodes' next run, and reports whether it belongs into the list at this place.

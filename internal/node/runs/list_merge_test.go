@@ -24,7 +24,7 @@ func leasedToOwner(id string, second int64) proto.TaskState {
 }
 
 func durableOn(node cluster.NodeName, id record.RunID, second int64, state record.RunState) *nodeRun {
-	return &nodeRun{Run: record.Run{ID: id, Node: node, Started: time.Unix(second, 0), State: state}, marked: true, durable: true}
+	return &nodeRun{Run: record.Run{ID: id, Node: node, Started: time.Unix(second, 0), State: state}, durable: true}
 }
 
 // wantReady checks the IDs and the starts of the runs that a listing has ready.

@@ -35,9 +35,9 @@ func (c listCursor) compare(other listCursor) int {
 type pageRequest struct {
 	listCursor
 
-	Only record.RunState `json:",omitempty"` // the state of the runs; empty: any. Older nodes ignore it
+	Only record.RunState `json:",omitempty"` // the state of the runs; empty: any
 
-	Count bool `json:",omitempty"` // asks for runsPage.Counts instead of runs. Older nodes ignore it
+	Count bool `json:",omitempty"` // asks for runsPage.Counts instead of runs
 }
 
 // runsPage is a part of the runs that a node remembers, without their plans.
@@ -45,8 +45,7 @@ type runsPage struct {
 	Runs []record.Run
 	Next *listCursor // nil on the last page
 
-	// Durable says of each run whether it is durable. Older nodes leave it out, and would take Run.Durable for
-	// the word of the ledger.
+	// Durable says of each run whether it is durable. Run.Durable would be taken for the word of the ledger.
 	Durable []bool `json:",omitempty"`
 
 	Counts *nodeCounts `json:",omitempty"`
@@ -93,8 +92,4 @@ func (g *Registry) servePage(_ context.Context, _ cluster.NodeName, c *wire.Comm
 		return nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 	return json.Marshal(g.page(req))
-}
-
-func (g *Registry) serveList(context.Context, cluster.NodeName, *wire.Command) ([]byte, error) {
-	return json.Marshal(g.page(pageRequest{}).Runs)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // unfoldedProgressInterval is the least time between two records of a step's progress in a journal that cannot drop
-// such records: the hub or another owner is of an older release, or the progress exceeds journal.MaxFoldedProgress.
+// such records: the progress exceeds journal.MaxFoldedProgress.
 const unfoldedProgressInterval = time.Minute
 
 // stepProgress is the last value that the attempts of a step have reported.
@@ -84,7 +84,7 @@ func (d *drive) journalProgress(i int, last bool) {
 		return
 	}
 
-	folds := ds.CanWaitInPlans && !ds.HasOlderPeers && (ds.progressBytes <= journal.MaxFoldedProgress || !d.run.host.InCluster)
+	folds := ds.CanWaitInPlans && (ds.progressBytes <= journal.MaxFoldedProgress || !d.run.host.InCluster)
 	if !folds && !last && d.now.Sub(p.journaledAt) < unfoldedProgressInterval {
 		return
 	}

@@ -18,7 +18,6 @@ import (
 // kindResolve is a query in JSON.
 const (
 	kindPage    = "_page"    // takes a listCursor and returns a runsPage, both in JSON
-	kindList    = "_runs"    // for nodes that lack kindPage: returns the records of the first page, in JSON
 	kindFind    = "_run"     // returns the record of one run, in JSON
 	kindCancel  = "_cancel"  // cancels a run
 	kindResolve = "_resolve" // resolves a stuck undo
@@ -48,7 +47,6 @@ type QueryHandler = func(ctx context.Context, from cluster.NodeName, c *wire.Com
 func (g *Registry) QueryHandlers() map[string]QueryHandler {
 	return map[string]QueryHandler{
 		kindPage:    g.servePage,
-		kindList:    g.serveList,
 		kindFind:    g.serveFind,
 		kindCancel:  g.serveCancel,
 		kindResolve: g.serveResolve,

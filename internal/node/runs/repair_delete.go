@@ -46,9 +46,8 @@ func (r *runRepair) delete(ctx context.Context, ids []string, progress func(reco
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return d.matchedAncestor(id) != "" })
 
-	if d.deleter, err = repair.NewDeleter(ctx, node, r.Durable.Object(), r.DryRun); err == nil {
-		err = d.checkEvents(ctx)
-	}
+	d.deleter = repair.NewDeleter(r.Durable.Object(), r.DryRun)
+	err = d.checkEvents(ctx)
 	if err == nil && len(ids) > 0 {
 		d.descendants, err = d.findDescendants(ctx, ids)
 	}

@@ -3,8 +3,6 @@ package runs
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -248,7 +246,6 @@ type rivalQuestion struct {
 	deadline time.Time
 	answered chan<- *rivalQuestion
 
-	older  bool // the rival does not know kindReserve, and was sent kindFind
 	answer byte
 }
 
@@ -271,16 +268,8 @@ func (q *rivalQuestion) Report(rep wire.Report) {
 
 	err := q.host.ReportError(rep, q.at.Node, kindReserve)
 	switch {
-	case err == nil && q.older:
-		q.finish(idTaken)
 	case err == nil && len(rep.Payload) == 1:
 		q.finish(rep.Payload[0])
-	case q.older && errors.Is(err, fault.ErrNoRun):
-		q.finish(idFree)
-	case !q.older && errors.Is(err, fault.ErrNoNode) && rep.Error != nil && rep.Error.Flags&fault.Refused == 0:
-		q.older = true
-		in, _ := json.Marshal(query{ID: q.id}) // it has only strings and numbers
-		q.send(&wire.Command{Kind: kindFind, Input: in})
 	default:
 		q.finish(idUndecided)
 	}

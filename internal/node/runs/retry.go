@@ -83,7 +83,7 @@ func (r *runRepair) retryEnded(ctx context.Context, run *foundRun) error {
 
 // prepareRetry returns the new journals of an ended run's failed descendants, and then its own.
 func (r *runRepair) prepareRetry(ctx context.Context, run *foundRun, withParent bool) (family []retrial, err error) {
-	if err := r.Durable.CheckRetry(ctx, run.Event); err != nil {
+	if err := r.Durable.CheckRetry(run.Event); err != nil {
 		return nil, err
 	}
 	if err := durable.RequireOpen(string(run.ID), &run.view); err != nil {

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"time"
 
@@ -20,7 +19,6 @@ import (
 	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
-	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/seal"
 	"github.com/distgear/distgear/internal/net/transport"
@@ -49,15 +47,6 @@ type Carrier struct {
 
 // transferTimeout limits the time to store or fetch a value of a step.
 const transferTimeout = 2 * time.Minute
-
-// checkTakesLarge returns an error if a node is of a release that knows no references in steps.
-func (v *Carrier) checkTakesLarge(node cluster.NodeName, what string, size int) error {
-	isOlder := func(m *members.Member) bool { return m.Name == string(node) && m.State.Live() && m.PredatesRetention() }
-	if !slices.ContainsFunc(v.Placement.Members(), isOlder) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s has %d bytes encoded, and node %s is of a release that allows %d: upgrade that node", fault.ErrInvalid, what, size, node, wire.MaxPayload)
-}
 
 // store stores a value of a command for a node, and returns the encoded reference. run is the ID of the
 // command's durable run, or empty.
@@ -123,9 +112,6 @@ func (v *Carrier) WithStoredResult(rep wire.Report, run string, to cluster.NodeN
 	if len(rep.Payload) <= wire.MaxPayload || v.Node.Ledger.Alone() {
 		return rep
 	}
-	if err := v.checkTakesLarge(to, "the result", len(rep.Payload)); err != nil {
-		return fault.Report(fault.Marked(err, fault.Mark{Permanent: true}))
-	}
 
 	ref, err := v.store(run, rep.Payload, to)
 	if err != nil {
@@ -185,9 +171,6 @@ func (v *Carrier) Send(at membership.Place, c *wire.Command, begin time.Time, lo
 		return v.Start(at, c, lost, r)
 	}
 
-	if err := v.checkTakesLarge(at.Node, "the input of "+c.Kind, len(c.Input)); err != nil {
-		return runs.SentCommand{}, err
-	}
 	if lost != 0 {
 		lost = durations.Sum(lost, transferTimeout)
 	}

@@ -80,13 +80,12 @@ type ledgerQueue struct {
 	// startTransfer starts fetching an attempt's input or storing its result. Tests delay it.
 	startTransfer func(runner.Task)
 
-	mu               sync.Mutex
-	limits           Limits
-	limitsSent       bool  // in this session
-	retainFailedSent bool  // they were sent to hubs that know Limits.RetainFailed
-	leaving          bool  // the node has begun to leave
-	needingAll       int   // calls of needAll that are not done
-	leftErr          error // set when it has no running work any more
+	mu         sync.Mutex
+	limits     Limits
+	limitsSent bool  // in this session
+	leaving    bool  // the node has begun to leave
+	needingAll int   // calls of needAll that are not done
+	leftErr    error // set when it has no running work any more
 
 	lanes    []*submitLane            // by nesting.depth
 	entries  map[string]*durableEntry // by ID: the tasks that this node submits or watches
@@ -107,8 +106,6 @@ type ledgerQueue struct {
 	withdrawing   bool                         // the last worker is gone; see flushWithdrawal
 	lastPart      uint32                       // of a worker
 	changed       map[*durableAttempt]struct{} // attempts whose condition is unsent
-	newsApplied   bool                         // the ledger has answered the last offer with proto.NewsApplied
-	newsIgnored   bool                         // it has answered without
 
 	uploads         int           // large results that are being stored; each holds the node
 	reports         []reportList  // unsent; the last list may still grow
@@ -230,10 +227,8 @@ func (q *ledgerQueue) flush() {
 		return
 	}
 
-	// Hubs below this level ignore RetainFailed, and a session may outlast their upgrade.
-	knowsRetainFailed := q.limits.RetainFailed != 0 && q.node.HasLevel(proto.LevelChecks)
-	if !q.limitsSent || knowsRetainFailed && !q.retainFailedSent {
-		q.limitsSent, q.retainFailedSent = true, knowsRetainFailed
+	if !q.limitsSent {
+		q.limitsSent = true
 		q.exec.Send(configureOp(q.limits))
 	}
 	q.flushReports()

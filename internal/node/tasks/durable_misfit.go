@@ -6,28 +6,9 @@ import (
 	"maps"
 	"os"
 	"runtime/debug"
-	"time"
 
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 )
-
-// misfitPause is how long a task that did not fit its worker waits at a hub that cannot choose another worker for it.
-const misfitPause = time.Second
-
-// markMisfit changes the report of a task whose values do not fit this node's types, so that it costs no attempt. The
-// ledger gives the task to another worker, or parks it.
-func markMisfit(r *taskqueue.Report[[]byte], node *nodeapi.Node) {
-	switch {
-	case node.HasLevel(proto.LevelChecks):
-		r.Misfit = true
-	case node.HasLevel(proto.LevelWorkflows):
-		r.Outcome, r.Snoozed, r.RetryAfter = taskqueue.Clean, true, misfitPause.Milliseconds()
-	default: // these hubs count every attempt
-		r.RetryAfter = misfitPause.Milliseconds()
-	}
-}
 
 // programOf returns the value of taskqueue.ProgramLabel for a worker: a hash of the executable's size and origin, and of
 // the input types of the worker's actions. The types alone would not show a corrected UnmarshalJSON, or another type of

@@ -10,9 +10,6 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
-// An offer to the ledger has two forms in one operation. A ledger at proto.LevelDeploys reads the news: a part for
-// each worker, and the conditions of attempts. An older one reads the sum of the workers' slots, with those lent.
-
 // offerChanged sends the workers' new offer to the ledger.
 func (q *ledgerQueue) offerChanged() {
 	q.mu.Lock()
@@ -44,14 +41,13 @@ func (q *ledgerQueue) flushOffer() {
 	}
 
 	keyLabels := q.node.Keys.Labels() // first, so that a change meanwhile leads to another offer
-	sum, parts := q.offers()
 	changed := slices.SortedFunc(maps.Keys(q.changed), func(a, b *durableAttempt) int { return cmp.Compare(a.lease.Number, b.lease.Number) })
-	news := taskqueue.WorkerNews{Parts: parts}
+	news := taskqueue.WorkerNews{Parts: q.offers()}
 	for _, a := range changed {
 		news.Conditions = append(news.Conditions, taskqueue.LeaseCondition{Lease: a.lease, Condition: a.condition()})
 	}
 
-	op := proto.Op{Verb: proto.VerbWorkerOffer, Key: taskqueue.AppendWorkerNews(nil, &news), Val: taskqueue.AppendOffer(nil, &sum)}
+	op := proto.Op{Verb: proto.VerbWorkerOffer, Key: taskqueue.AppendWorkerNews(nil, &news)}
 	if err := q.exec.Request(op, q.handleOfferAnswer); err != nil {
 		q.retryIfOverloaded(err)
 		return
@@ -60,8 +56,8 @@ func (q *ledgerQueue) flushOffer() {
 	clear(q.changed)
 }
 
-// offers returns both forms of the workers' offers.
-func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
+// offers returns the offer of each worker.
+func (q *ledgerQueue) offers() (parts []taskqueue.Part) {
 	for _, dw := range q.workers {
 		o := dw.w.offerToOthers()
 		o.Labels = dw.withProgram(dw.withTimeoutLabels(q.node.WithKeyLabels(o.Labels)))
@@ -69,47 +65,24 @@ func (q *ledgerQueue) offers() (sum taskqueue.Offer, parts []taskqueue.Part) {
 			o.NestedSlots = 0
 		}
 		parts = append(parts, taskqueue.Part{Number: dw.part, Offer: o})
-
-		o = dw.w.withLentSlots(o)
-		sum.Slots, sum.Prefetch, sum.Bytes, sum.Labels = sum.Slots+o.Slots, sum.Prefetch+o.Prefetch, max(sum.Bytes, o.Bytes), o.Labels
-		sum.Kinds = append(sum.Kinds, o.Kinds...)
 	}
-
-	slices.Sort(sum.Kinds)
-	sum.Kinds = slices.Compact(sum.Kinds)
-	if len(sum.Kinds) == 0 { // no kinds would mean any kind
-		sum.Slots, sum.Prefetch = 0, 0
-	}
-	return sum, parts
+	return parts
 }
 
 // handleOfferAnswer sends the next offer, if it has changed meanwhile.
-func (q *ledgerQueue) handleOfferAnswer(o *proto.Output) {
+func (q *ledgerQueue) handleOfferAnswer(*proto.Output) {
 	q.offerInFlight = false
-	ignoredBefore := q.newsIgnored
-	q.newsApplied, q.newsIgnored = o.Num == proto.NewsApplied, o.Num != proto.NewsApplied
-
-	if q.newsApplied && ignoredBefore { // the level has risen, and the ledger has missed what came before
-		for _, a := range q.leases {
-			q.changed[a] = struct{}{}
-		}
-		q.offerSent, q.limitsSent = false, q.limits == Limits{}
-	}
 	q.flush()
 }
 
-// pickWorker returns the worker that the ledger has leased a task to; nil: it is gone. If the ledger knows no parts,
-// that is the least loaded worker that offers the kind.
-func (q *ledgerQueue) pickWorker(part uint32, kind string) (best *durableWorker) {
+// findWorker returns the worker that the ledger has leased a task to, or nil if it is gone.
+func (q *ledgerQueue) findWorker(part uint32) *durableWorker {
 	for _, dw := range q.workers {
 		if dw.part == part {
 			return dw
 		}
-		if part == 0 && !dw.w.isClosed() && slices.Contains(dw.kinds, kind) && (best == nil || dw.leased*best.slots < best.leased*dw.slots) {
-			best = dw
-		}
 	}
-	return best
+	return nil
 }
 
 // deepen implements nestingQueue.

@@ -92,19 +92,9 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 		return fmt.Errorf("%w: the input of schedule %q has %d bytes encoded, %d are allowed", fault.ErrInvalid, s.Name, len(s.Val), maxInline)
 	}
 
-	if err := d.q.checkLevel(ctx, &s.Spec); err != nil {
-		return err
-	}
-
-	if s.Overlap != taskqueue.OverlapAllow {
-		if err := d.q.node.RequireLevel(ctx, proto.LevelWorkflows, "Overlap"); err != nil {
-			return err
-		}
-	}
-
 	spec := s.Spec
 	spec.ID = "" // each task gets its own
-	in, key, err := sealInput(ctx, d.q.node, d.q.name, spec.Kind, s.Val)
+	in, key, err := sealInput(d.q.node, d.q.name, spec.Kind, s.Val)
 	if err != nil {
 		return err
 	}

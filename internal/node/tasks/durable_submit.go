@@ -232,10 +232,6 @@ func (s *Stream) Stop() { s.d.q.abandon(&s.sub, context.Canceled) }
 
 // newEntry encodes a job's input, stores it if it is large, and returns the job's entry.
 func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*durableEntry, error) {
-	if err := d.q.checkLevel(ctx, j.spec); err != nil {
-		return nil, err
-	}
-
 	generated := j.ID() == ""
 	if generated {
 		j.SetID(d.q.newTaskID())
@@ -245,7 +241,7 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*dura
 	if err != nil {
 		return nil, err
 	}
-	in, key, err := sealInput(ctx, d.q.node, d.q.name, j.Kind(), in)
+	in, key, err := sealInput(d.q.node, d.q.name, j.Kind(), in)
 	if err != nil {
 		return nil, err
 	}
@@ -266,14 +262,6 @@ func (d *DurableQueue) newEntry(ctx context.Context, j *Job, how nesting) (*dura
 		e.waiterKey = j.spec.Key
 	}
 	return e, nil
-}
-
-// checkLevel returns an error if the hubs would not understand a task.
-func (q *ledgerQueue) checkLevel(ctx context.Context, s *Spec) error {
-	if s.Backoff.IsZero() {
-		return nil
-	}
-	return q.node.RequireLevel(ctx, proto.LevelWorkflows, "the Backoff of a durable task")
 }
 
 // enqueue queues entries to be sent. A job whose ID has an entry already joins that entry.
@@ -350,7 +338,7 @@ func (q *ledgerQueue) awaitAnswers(ctx context.Context, s *submission) error {
 	}
 
 	q.mu.Lock()
-	full, told := q.lane(s.depth).full, q.newsApplied && s.depth > 0
+	full, told := q.lane(s.depth).full, s.depth > 0
 	q.mu.Unlock()
 	if !told && s.finds == nil { // the ledger may not say when the submission waits
 		defer a.beginWait(q)()

@@ -34,7 +34,6 @@ type durableWorker struct {
 	kinds         []string // that it offers
 	program       string   // see programOf
 	slots         int
-	leased        int
 	part          uint32 // see taskqueue.Part
 	emptied       bool   // it is closed, and its unstarted attempts were given back
 	refusesNested bool   // it is closed, and a task has failed here only because the node leaves
@@ -127,7 +126,6 @@ func (q *ledgerQueue) returnUnstarted(dw *durableWorker) {
 	for number, a := range q.leases {
 		if a.holder == dw && (a.fetching || dw.w.Withdraw(&a.Attempt)) {
 			delete(q.leases, number)
-			dw.leased--
 			q.returnLease(a.lease)
 		}
 	}
@@ -154,7 +152,6 @@ func (q *ledgerQueue) dropLeases() {
 		if !a.holder.w.Withdraw(&a.Attempt) {
 			a.Cancel(context.Canceled)
 		}
-		a.holder.leased = 0
 	}
 
 	clear(q.leases)
@@ -173,12 +170,11 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 
 	if old := q.leases[number]; old != nil { // the ledger has revoked the earlier lease
 		q.afterUnlock(nil, func(*Job) { old.Cancel(context.Canceled) })
-		old.holder.leased--
 		delete(q.leases, number)
 	}
 
 	part, depth := taskqueue.ParsePlacement(placement)
-	dw := q.pickWorker(part, g.Kind)
+	dw := q.findWorker(part)
 	if dw == nil || dw.w.isClosed() && depth == 0 || dw.refusesNested {
 		q.returnLease(g.Lease)
 		q.flush()
@@ -190,7 +186,6 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 	a.depth = depth
 	a.setTrace(g.Trace)
 	q.leases[number] = a
-	dw.leased++
 
 	if ref, ok := wire.ParseRef(string(g.Input)); ok {
 		a.fetching = true
@@ -199,11 +194,6 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 	}
 
 	in, key := append([]byte(nil), g.Input...), q.node.SealingKey()
-	if key != nil && !q.node.HasLevel(proto.LevelWorkflows) { // the hub must be asked, which cannot be done with mu held
-		a.fetching = true
-		q.node.Pool.Go(&openTask{a, in})
-		return nil
-	}
 	if err := a.open(in, key); err != nil {
 		q.afterUnlock(nil, func(*Job) { a.inputFetched(nil, err) })
 	} else {
@@ -223,7 +213,6 @@ func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
 
 	if !a.holder.w.Enqueue(&a.Attempt) {
 		delete(q.leases, a.lease.Number)
-		a.holder.leased--
 		q.returnLease(a.lease)
 		q.flush()
 	}
@@ -232,7 +221,7 @@ func (q *ledgerQueue) enqueueAttempt(a *durableAttempt) {
 // inputFetched enqueues an attempt whose large input has arrived, or fails it.
 func (a *durableAttempt) inputFetched(in []byte, err error) {
 	if err == nil {
-		err = a.open(in, a.holder.q.keyForPlainTasks())
+		err = a.open(in, a.holder.q.node.SealingKey())
 	}
 	if err != nil {
 		rep := fault.NeverRan(err, 0)
@@ -275,7 +264,6 @@ func (q *ledgerQueue) handleRecall(code taskqueue.Code, b []byte) error {
 			a.Cancel(context.Canceled)
 		case a.holder.w.Withdraw(&a.Attempt):
 			delete(q.leases, l.Number)
-			a.holder.leased--
 			q.returnLease(l)
 		default:
 			kept = taskqueue.AppendLease(kept, l)
@@ -372,10 +360,8 @@ func (a *durableAttempt) ledgerReport(rep *wire.Report) taskqueue.Report[[]byte]
 	}
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), a.sealer.SealText(e.Message)
-		r.Snoozed = fault.IsSnooze(rep) && a.holder.q.node.HasLevel(proto.LevelWorkflows)
-		if fault.IsMisfit(rep) {
-			markMisfit(&r, a.holder.q.node)
-		}
+		r.Snoozed = fault.IsSnooze(rep)
+		r.Misfit = fault.IsMisfit(rep) // costs no attempt: the ledger gives the task to another worker, or parks it
 		r.Val = appendFailure(a.holder.q.node.Name, a.sealer.SealError(clipStack(e), at))
 	}
 	return r
@@ -394,7 +380,6 @@ func (a *durableAttempt) queueReport(r *taskqueue.Report[[]byte]) {
 	unsent, advanced := q.progress[a.lease.Number]
 	delete(q.progress, a.lease.Number)
 	delete(q.changed, a)
-	a.holder.leased--
 
 	if r == nil {
 		if advanced { // the next attempt goes on from there

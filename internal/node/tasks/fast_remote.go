@@ -27,7 +27,6 @@ type remoteNode struct {
 	workers map[uint64]*fastWorker // by their number at that node
 	polling bool                   // a poll is unanswered; the node answers when its offers change
 	suspect bool                   // the node has been silent for a while, and gets no new tasks
-	nests   bool                   // the node sends conditions, and understands depths
 }
 
 // discoverRemotes polls the members that work for the executor, and notes which are suspect.
@@ -93,7 +92,6 @@ func (n *remoteNode) Report(rep wire.Report) {
 		answer = pollAnswer{} // the node leaves and has no workers
 	}
 	offers := answer.offers
-	n.nests = answer.conditions != nil
 
 	stateOf(f).Advance(f.now())
 	for number, w := range n.workers {
@@ -205,9 +203,6 @@ func (w *fastWorker) sendAttempt(j *Job, l taskqueue.Lease) {
 
 // appendHeader appends what precedes the input in the attempt's command.
 func (a *remoteAttempt) appendHeader(b []byte) []byte {
-	if !a.worker.remote.nests {
-		return AppendLease(b, a.lease)
-	}
 	return appendAttemptHeader(b, a.lease, a.job.task.Depth())
 }
 

@@ -70,43 +70,32 @@ func parseAttemptHeader(b []byte) (l taskqueue.Lease, depth uint8, rest []byte, 
 	return l, depth, rest, err
 }
 
-// The conditions that a queue understands.
-const (
-	noConditions = iota
-	allButLimited
-	allConditions
-)
+// pollFormat ends a poll. Workers of 0.5.0 send all their conditions only to a queue that sends this byte.
+const pollFormat = 2
 
-// appendPoll appends the input of a KindOffer command: the version that the queue has, and a byte that asks for
-// conditions. Older nodes neither send nor read that byte.
+// appendPoll appends the input of a KindOffer command: the version that the queue has, and pollFormat.
 func appendPoll(b []byte, version uint64) []byte {
-	return append(binary.AppendUvarint(b, version), allConditions)
+	return append(binary.AppendUvarint(b, version), pollFormat)
 }
 
 // parsePoll parses what appendPoll wrote. Versions count from 1.
-func parsePoll(b []byte) (version uint64, conditions byte) {
-	version, n := binary.Uvarint(b)
-	if n <= 0 || n == len(b) {
-		return version, noConditions
-	}
-	return version, b[n]
+func parsePoll(b []byte) (version uint64) {
+	version, _ = binary.Uvarint(b)
+	return version
 }
 
 // pollAnswer is the answer to a KindOffer command.
 type pollAnswer struct {
 	version    uint64
 	offers     map[uint64]taskqueue.Offer            // by the number of the worker
-	conditions map[uint64][]taskqueue.LeaseCondition // likewise; nil if one of the two nodes is older
+	conditions map[uint64][]taskqueue.LeaseCondition // likewise
 }
 
-// append appends the offers, and then, if there are conditions:
+// append appends the offers, and then:
 //
 //	count (nestedSlots conditions)*
 func (p *pollAnswer) append() []byte {
 	b := AppendOffers(p.version, p.offers)
-	if p.conditions == nil {
-		return b
-	}
 
 	b = binary.AppendUvarint(b, uint64(len(p.offers)))
 	for _, number := range slices.Sorted(maps.Keys(p.offers)) {
@@ -141,7 +130,7 @@ func parsePollAnswer(b []byte) (p pollAnswer, err error) {
 }
 
 // ParseProgress parses what follows the lease in a KindProgress command: two numbers, and the value if there is
-// one. Older nodes drop a command with a value.
+// one.
 func ParseProgress(b []byte) (wire.Progress, error) {
 	r := binenc.NewReader(b)
 	p := wire.Progress{Done: int64(r.Uint(math.MaxInt64)), Total: int64(r.Uint(math.MaxInt64)), Value: string(r.Rest())}

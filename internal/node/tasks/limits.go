@@ -93,12 +93,11 @@ func (w *Worker) leaveRequest(wait *limitWait) nodeapi.LeaveRequest {
 		r.GiveBack = w.closedCh
 	}
 
-	x, inbound := a.Reporter.(*inboundAttempt)
-	r.Stays = inbound && !x.server.knowsLimited(a.Origin())
+	_, inbound := a.Reporter.(*inboundAttempt)
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r.Stays = r.Stays || inbound && (w.inboundAside >= maxInboundAside || w.inboundAsideBytes >= maxInboundAsideBytes)
+	r.Stays = inbound && (w.inboundAside >= maxInboundAside || w.inboundAsideBytes >= maxInboundAsideBytes)
 	if a.hasFirstLease() && !r.Stays { // a later lease may have a ticket to claim
 		r.Patience, r.Behind = answerPatience, len(w.lines[wait.line]) > 0
 	}
@@ -252,7 +251,6 @@ func (a *durableAttempt) returnWithLeave() {
 	if q.leases[a.lease.Number] == a {
 		delete(q.leases, a.lease.Number)
 		delete(q.changed, a)
-		a.holder.leased--
 		q.exec.Send(proto.Op{Verb: proto.VerbLeaseReturn, A: proto.LeasesHaveLeave, Val: taskqueue.AppendLease(nil, a.lease)})
 	}
 }

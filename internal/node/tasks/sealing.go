@@ -1,9 +1,7 @@
 package tasks
 
 import (
-	"context"
 	"fmt"
-	"time"
 
 	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -17,12 +15,12 @@ import (
 // The attempts of a FastQueue are sealed by the transport.
 
 // sealInput returns the input of a durable task as the ledger gets it, and the ID of its key, if any.
-func sealInput(ctx context.Context, node *nodeapi.Node, executor, kind string, in []byte) ([]byte, sealed.KeyID, error) {
+func sealInput(node *nodeapi.Node, executor, kind string, in []byte) ([]byte, sealed.KeyID, error) {
 	if node.Keys == nil && !node.OthersSeal() || sealed.Is(in) { // the input of a schedule is sealed already
 		return in, sealed.KeyOf(in), nil
 	}
 
-	k, err := node.KeyForWork(ctx, MemberKind(executor))
+	k, err := node.KeyForWork(MemberKind(executor))
 	if err != nil {
 		return nil, "", err
 	}
@@ -35,34 +33,6 @@ func requireKey(s *Spec, id sealed.KeyID) {
 		s.Labels = sealed.WithKeys(s.Labels, id)
 	}
 }
-
-// levelPause is the pause between two questions to a hub that has not stated its feature level.
-const levelPause = 100 * time.Millisecond
-
-// keyForPlainTasks returns the key for what the attempts of plain tasks report, or nil. It may wait for the hub.
-func (q *ledgerQueue) keyForPlainTasks() *seal.Key {
-	for ctx := q.exec.Context(); ; {
-		key, err := q.node.KeyForPlainWork(ctx)
-		if err == nil {
-			return key
-		}
-
-		select {
-		case <-time.After(levelPause):
-		case <-ctx.Done(): // the node has left, and starts no attempt
-			return key
-		}
-	}
-}
-
-// openTask opens the input of an attempt on a goroutine of the node, and enqueues the attempt.
-type openTask struct {
-	attempt *durableAttempt
-	input   []byte
-}
-
-// Run implements runner.Task.
-func (t *openTask) Run() { t.attempt.inputFetched(t.input, nil) }
 
 // open sets the input of an attempt, and the key for what the attempt reports. That is own if the task is plain.
 func (a *durableAttempt) open(in []byte, own *seal.Key) (err error) {

@@ -34,7 +34,6 @@ type workerServer struct {
 	version    uint64               // of the offers
 	polls      []*transport.Inbound // to be answered when the offers change
 
-	setsAside     map[uint64]bool          // the lives of the nodes whose queues understand the condition Limited
 	fetching      map[*inboundAttempt]bool // attempts whose inputs are being fetched
 	missedRecalls map[attemptID]bool       // recalls that found no waiting attempt; see enqueue
 }
@@ -54,7 +53,7 @@ type workerServerKey string
 func workerServerOf(node *nodeapi.Node, name string) *workerServer {
 	return node.Value(workerServerKey(name), func() any {
 		s := &workerServer{node: node, name: name, workers: map[uint64]*Worker{}, version: 1, fetching: map[*inboundAttempt]bool{}}
-		s.live, s.missedRecalls, s.setsAside = s.liveNodes(), map[attemptID]bool{}, map[uint64]bool{}
+		s.live, s.missedRecalls = s.liveNodes(), map[attemptID]bool{}
 		node.SetRawHandler(KindOffer+name, s.handlePoll)
 		node.SetRawHandler(KindRecall+name, s.handleRecall)
 		node.SetRawHandler("_task", refuseAttempt) // the fallback, for workers that are gone
@@ -217,9 +216,8 @@ func (s *workerServer) handleRecall(in *transport.Inbound) {
 
 // handlePoll answers with the offers, or keeps the poll if its sender has their current version.
 func (s *workerServer) handlePoll(in *transport.Inbound) {
-	known, conditions := parsePoll(in.Input)
+	known := parsePoll(in.Input)
 	s.mu.Lock()
-	s.setsAside[uint64(in.From())] = conditions >= allConditions
 	if known == s.version {
 		s.polls = append(s.polls, in)
 		s.mu.Unlock()
@@ -229,13 +227,6 @@ func (s *workerServer) handlePoll(in *transport.Inbound) {
 	b := s.answerLocked(in)
 	s.mu.Unlock()
 	in.Reply(wire.Report{Outcome: wire.OK, Over: true, Payload: b})
-}
-
-// knowsLimited reports whether the queue of a node understands attempts that are set aside.
-func (s *workerServer) knowsLimited(origin uint64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.setsAside[origin]
 }
 
 // offersChanged begins a new version of the offers and answers the waiting polls.
@@ -258,16 +249,10 @@ func (s *workerServer) offersChanged() {
 // answerLocked returns the answer to a poll.
 func (s *workerServer) answerLocked(poll *transport.Inbound) []byte {
 	answer := pollAnswer{version: s.version, offers: make(map[uint64]taskqueue.Offer, len(s.workers))}
-	if _, conditions := parsePoll(poll.Input); conditions >= allButLimited {
-		answer.conditions = map[uint64][]taskqueue.LeaseCondition{}
-	}
+	answer.conditions = map[uint64][]taskqueue.LeaseCondition{}
 
 	for number, w := range s.workers {
-		if answer.conditions == nil {
-			answer.offers[number] = w.withLentSlots(w.Offer())
-		} else {
-			answer.offers[number], answer.conditions[number] = w.offerToOthers(), w.conditionsFor(uint64(poll.From()))
-		}
+		answer.offers[number], answer.conditions[number] = w.offerToOthers(), w.conditionsFor(uint64(poll.From()))
 	}
 	return answer.append()
 }
@@ -296,7 +281,6 @@ func (s *workerServer) Changed() {
 	}
 
 	live := s.live
-	maps.DeleteFunc(s.setsAside, func(life uint64, _ bool) bool { return was[life] && !live[life] })
 	orphaned := func(a *Attempt) bool { return was[a.Origin()] && !live[a.Origin()] }
 	for x := range s.fetching {
 		if orphaned(&x.Attempt) {

@@ -123,16 +123,6 @@ func (w *Worker) offerToOthers() taskqueue.Offer {
 	return o
 }
 
-// withLentSlots returns an Offer for a queue of an earlier release, which knows no conditions.
-func (w *Worker) withLentSlots(o taskqueue.Offer) taskqueue.Offer {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if o.Slots > 0 {
-		o.Slots += w.lent
-	}
-	return o
-}
-
 // OnOfferChange calls f after each change of Offer or of an attempt's condition, until stop is called. f must not
 // block; several goroutines may call it.
 func (w *Worker) OnOfferChange(f func()) (stop func()) {

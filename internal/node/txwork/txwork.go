@@ -40,9 +40,6 @@ const (
 	// maxOptionBytes limits an operation without its input, so that it fits into one entry with a batch of others.
 	// It leaves room for the largest signal.
 	maxOptionBytes = 288 << 10
-
-	// levelPatience is how long a transaction waits to learn the cluster's feature level.
-	levelPatience = time.Second
 )
 
 // ErrFull is executor.ErrFull. It is here because transactions return it too.
@@ -173,19 +170,4 @@ func AppendSteps(steps []byte, executor string, op proto.Op) []byte {
 	op.Handle, op.Req = 0, 1
 	steps = proto.AppendOp(steps, &proto.Op{Verb: proto.VerbOpen, A: uint64(proto.KindExecutor), Key: []byte(executor)})
 	return proto.AppendOp(steps, &op)
-}
-
-// CheckLevel returns fault.ErrInvalid if the cluster is known to be below the feature level of transactions with
-// work. A hub that does not answer is no error: an outbox must take work then too.
-func CheckLevel(ctx context.Context, node *nodeapi.Node, what string) error {
-	if node.HasLevel(proto.LevelWorkflows) {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, levelPatience)
-	defer cancel()
-	if err := node.RequireLevel(ctx, proto.LevelWorkflows, what); errors.Is(err, fault.ErrInvalid) {
-		return err
-	}
-	return nil
 }

@@ -150,11 +150,9 @@ type Client struct {
 	starts       startList
 	retentions   []byte // of kinds, as the offer has them, after their limits
 	limitsSize   int    // of those limits, in bytes
-	keepsAll     bool   // the ledger has said in this session that it is at proto.LevelRetention
 	nextLease    leaseFields
 	passed       passedRuns
 	retriedKinds []string // kinds at the last retryParked
-	rescuing     bool     // see rescueFromOlderPeers
 	keyLabels    []string // of the last offer
 
 	callbacks     callbackQueue
@@ -283,7 +281,6 @@ func (c *Client) handleLost() (unlocked func()) {
 
 	c.askers.notifyLost()
 	lost := c.dropAllLeases()
-	c.keepsAll = false
 	return func() {
 		for _, r := range lost {
 			r.supersede()
@@ -303,11 +300,6 @@ func (c *Client) handleMessage(o *proto.Output) error {
 	case proto.AuxRunFields:
 		c.mu.Lock()
 		c.nextLease = leaseFields{o.Num, runlog.ParseLeaseFields(o.Val)}
-		c.mu.Unlock()
-	case proto.AuxRetention:
-		c.mu.Lock()
-		c.keepsAll = true
-		c.sendOffer() // below that level, the ledger has ignored the retentions
 		c.mu.Unlock()
 	case taskqueue.TaskRefused:
 		return c.handleRefusal(o)
@@ -367,7 +359,6 @@ func (l *nodeListener) Changed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.updateKept()
-	c.rescueFromOlderPeers()
 	if c.leftErr == nil && !slices.Equal(c.keyLabels, c.node.Keys.Labels()) {
 		c.sendOffer()
 	}

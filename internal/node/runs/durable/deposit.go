@@ -24,17 +24,12 @@ type CommandOutcome struct {
 // maxDepositBytes is the size of a part of an outcome, and about that of an operation with deposits.
 const maxDepositBytes = 256 << 10
 
-var errOldLedger = errors.New("the cluster's feature level is too low for this")
+var errRefused = errors.New("the ledger has refused the request")
 
 // Deposit hands outcomes to the ledger, which keeps them until their runs end. With complete it also records
 // that this node has no other outcome, and runs no further command.
 func (c *Client) Deposit(ctx context.Context, outcomes []CommandOutcome, complete bool) error {
-	key, err := c.node.KeyForPlainWork(ctx)
-	if err != nil {
-		return err
-	}
-
-	life := c.cfg.Life()
+	key, life := c.node.SealingKey(), c.cfg.Life()
 	var list []byte
 	send := func(leftLife uint64) error {
 		_, err := c.request(ctx, proto.Op{A: proto.RunsDeposit, B: leftLife, Val: list})
@@ -105,13 +100,13 @@ type backgroundTask struct {
 // Run implements runner.Task.
 func (t *backgroundTask) Run() { t.f(t.client.exec.Context()) }
 
-// request sends one of the requests that came with proto.LevelRetention, and returns its answer if that is OK.
+// request sends a VerbTaskOperate for the executor of runs, and returns its answer if that is OK.
 // All of them may be repeated.
 func (c *Client) request(ctx context.Context, op proto.Op) (ledger.Answer, error) {
 	op.Verb = proto.VerbTaskOperate
 	answer, err := c.exec.Object().Do(ctx, op, true)
 	if err == nil && answer.Code != machine.OK {
-		err = errOldLedger
+		err = errRefused
 	}
 	return answer, err
 }

@@ -54,13 +54,8 @@ func (j *ledgerJournal) isFoldDue(unit []byte) bool {
 	return before > 0 && (doubles || after/step > before/step)
 }
 
-// fold folds the journal, if that gains enough and all possible owners can read the result. Only the
-// storeEntriesTask calls it.
+// fold folds the journal, if that gains enough. Only the storeEntriesTask calls it.
 func (r *ownedRun) fold() {
-	if r.mayGoToOlderPeers() { // they would park a run with a folded journal
-		return
-	}
-
 	r.mu.Lock()
 	old := r.journal
 	r.mu.Unlock()

@@ -98,10 +98,9 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxForkBytes)
 	}
 
-	// The fork may have to undo the children of the original, which are kept with it. An older ledger cannot
-	// promise that.
+	// The fork may have to undo the children of the original, which are kept with it.
 	_, err = c.request(ctx, proto.Op{A: proto.RunsAddFork, Key: []byte(f.Of), Val: []byte(f.ID)})
-	if err != nil && !errors.Is(err, errOldLedger) {
+	if err != nil && !errors.Is(err, errRefused) {
 		return fmt.Errorf("%w: run %s was not forked: %w", fault.ErrNoNode, f.Of, err)
 	}
 

@@ -1,8 +1,6 @@
 package durable
 
 import (
-	"errors"
-
 	"github.com/distgear/distgear/internal/ledger/proto"
 )
 
@@ -28,8 +26,6 @@ func (c *Client) Knows(kind string) Knowledge {
 
 	answer, err := c.request(c.exec.Context(), proto.Op{A: proto.RunsKnowKind, Key: []byte(kind)})
 	switch {
-	case errors.Is(err, errOldLedger):
-		return NeverHandled
 	case err != nil, answer.Num == proto.KindMaybeKnown: // a run must not fail because the ledger has not answered
 		return MaybeHandled
 	case answer.Num == proto.KindKnown:

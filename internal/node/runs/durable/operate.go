@@ -128,24 +128,13 @@ func (c *Client) readView(ctx context.Context, id string, resealWith sealed.KeyI
 }
 
 // List returns a page of runs, newest first. event and state are as in ledger.Query; empty means any. after is
-// Next of the page before. An older hub ignores q, and leaves Searched unset.
+// Next of the page before.
 func (c *Client) List(ctx context.Context, event, state string, q proto.RunQuery, after string) (proto.Page, error) {
 	limit := pageSize
 	if after == "" && q.Labels != "" { // each run may cost a block of the archive, and people want only the first
 		limit = firstPageSize
 	}
 	return c.queryPage(ctx, ledger.Query{What: proto.QueryTasks, Executor: ExecutorName, Kind: event, State: state, Runs: &q, After: after, Limit: limit})
-}
-
-// ListsNotOK reports whether List is known to understand the state taskqueue.NotOK.
-func (c *Client) ListsNotOK(ctx context.Context) (bool, error) {
-	if c.node.Ledger.Alone() {
-		return true, nil
-	}
-
-	// An older hub cannot take over once the cluster has reached the level.
-	in, err := c.node.Inspect(ctx, ledger.Query{What: ledger.Status})
-	return err == nil && in.Hub != nil && int(in.Hub.Ledger.Level) >= int(proto.LevelRetention), err
 }
 
 // queryPage returns one page of the answer to a query about the ledger.

@@ -101,12 +101,11 @@ type ownedRun struct {
 	granted Lease     // what the handler gets
 	key     *seal.Key // of its entries; nil: they are plain. It is set before the handler is called
 
-	mu          sync.Mutex
-	begun       bool  // the handler has appended an entry
-	released    bool  // the last entry was appended
-	superseded  bool  // this node no longer owns the run
-	journalSize int   // an upper bound, in bytes, with what is in the object store
-	refusal     error // why an entry was not appended
+	mu         sync.Mutex
+	begun      bool  // the handler has appended an entry
+	released   bool  // the last entry was appended
+	superseded bool  // this node no longer owns the run
+	refusal    error // why an entry was not appended
 
 	// cancelled is set if the run was cancelled under this lease. The handler may release the run
 	// before it learns of that.
@@ -178,7 +177,6 @@ func (c *Client) handleLease(o *proto.Output) error {
 
 	r := &ownedRun{client: c, lease: grant.Lease, id: record.RunID(grant.ID)}
 	for _, u := range l.Units {
-		r.journalSize += runlog.RecordedSize(len(u))
 		r.journal.add(u)
 	}
 	r.granted = Lease{ID: grant.ID, Kind: grant.Kind, Key: grant.Key, Input: grant.Input, Number: grant.Number, Trace: grant.Trace, Lease: journal.Lease{
@@ -200,7 +198,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	}
 	c.nextLease = leaseFields{}
 	old := c.leases[grant.Number]
-	r.granted.CanWaitInPlans = c.keepsAll
+	r.granted.CanWaitInPlans = true
 	c.setLease(r)
 	c.leasesTaken.Add(1)
 	leaving := c.leaving && !slices.Contains(c.kept, grant.Kind)
@@ -248,7 +246,6 @@ func (r *ownedRun) Run() {
 		r.giveBack()
 		return
 	}
-	r.granted.HasOlderPeers = r.mayGoToOlderPeers()
 
 	returned := false
 	defer func() {
@@ -384,11 +381,10 @@ func (r *ownedRun) append(e journal.Entry, then func(error)) {
 	x := pendingEntry{Entry: e, then: then}
 	x.seal(r.key, &r.granted)
 	r.mu.Lock()
-	r.journalSize += runlog.RecordedSize(len(e.Unit))
 	x.undoes = r.cancelled || r.granted.Cancelled || r.granted.Unwind || len(e.Unit) == 0
 	if release := e.Release; release != nil {
 		r.released = true
-		if release.Summary != nil && r.needsSummary() {
+		if release.Summary != nil && r.granted.Unwind { // the parent that undoes the run reads the summary
 			x.summary = r.key.Seal(release.Summary(), seal.Summary(r.granted.ID))
 		}
 	}
@@ -418,16 +414,7 @@ func (r *ownedRun) mayOverflow(e *pendingEntry) bool {
 // isFoldDue reports whether the journal is to be folded before an entry that is sent next. It is called with
 // mu held.
 func (r *ownedRun) isFoldDue(e *pendingEntry) bool {
-	return r.granted.CanWaitInPlans && len(e.Unit) > 0 && r.journal.isFoldDue(e.Unit)
-}
-
-// needsSummary reports whether the run's end must come with its record. A ledger that keeps whole journals needs
-// none, but a parent that undoes the run reads it. It is called with mu held.
-func (r *ownedRun) needsSummary() bool {
-	if r.granted.CanWaitInPlans {
-		return r.granted.Unwind
-	}
-	return isNested(string(r.id)) || !runlog.Keeps(r.journalSize+len(r.granted.Input))
+	return len(e.Unit) > 0 && r.journal.isFoldDue(e.Unit)
 }
 
 // isNested reports whether a run is a step of a plan, which may be undone.

@@ -2,7 +2,6 @@ package durable
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,11 +71,6 @@ func (c *Client) ReadPauses(ctx context.Context, target *runlog.PauseTarget) (pa
 // Pauses implements distgear.Node.Pauses.
 func (c *Client) Pauses(ctx context.Context) ([]record.Pause, error) {
 	all := []record.Pause{}
-	if err := c.node.RequireLevel(ctx, proto.LevelChecks, "a pause"); errors.Is(err, fault.ErrInvalid) {
-		return all, nil // such a cluster has none
-	} else if err != nil {
-		return nil, err
-	}
 
 	page, err := c.ReadPauses(ctx, nil)
 	for i := range page.Pauses {
@@ -211,9 +205,6 @@ func (c *Client) beginPauseChange(ctx context.Context, r *record.PauseRequest) (
 	target := runlog.PauseTarget(r.PauseTarget)
 	if !target.IsValid() || !utf8.ValidString(target.String()) {
 		return page, nil, fmt.Errorf("%w: a pause needs an event, an action or a key, or one of the first two with a key, each as text of at most 512 bytes", fault.ErrInvalid)
-	}
-	if err := c.node.RequireLevel(ctx, proto.LevelChecks, "a pause"); err != nil {
-		return page, nil, err
 	}
 
 	page, err = c.ReadPauses(ctx, &target)

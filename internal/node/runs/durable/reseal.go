@@ -47,7 +47,7 @@ func (r *ownedRun) openLease() (err error) {
 	}
 
 	// Without a key to seal with, a sealed run keeps its own.
-	k, _ := c.node.KeyForPlainWork(ctx) // if the hub does not answer, reseal fails too
+	k := c.node.SealingKey()
 	if k == nil || k.ID() == own {
 		return nil
 	}
@@ -158,9 +158,6 @@ func (c *Client) ResealAll(ctx context.Context) (record.Resealed, error) {
 	k := c.node.Keys.First()
 	if k == nil {
 		return record.Resealed{}, c.node.PlainError("runs are re-encrypted with the first key")
-	}
-	if err := c.node.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys"); err != nil {
-		return record.Resealed{}, err
 	}
 	if err := c.CheckWritable(ctx, "to be re-encrypted"); err != nil {
 		return record.Resealed{}, err

@@ -16,21 +16,11 @@ import (
 var ErrChanged = errors.New("it has changed meanwhile")
 
 // CheckRetry returns an error if the cluster cannot retry the ended runs of an event.
-func (c *Client) CheckRetry(ctx context.Context, kind string) error {
-	if err := c.cfg.CheckRaise(kind); err != nil {
-		return err
-	}
-	return c.node.RequireLevel(ctx, proto.LevelWorkflows, "the retry of an ended run")
-}
+func (c *Client) CheckRetry(kind string) error { return c.cfg.CheckRaise(kind) }
 
 // Retry makes a failed run go on with the journal units. v is the view from which they were made. Retry returns
 // ErrChanged if the run has had an owner since.
 func (c *Client) Retry(ctx context.Context, id string, v *runlog.View, units [][]byte, why string) error {
-	if c.hasOlderPeers(v.Kind) {
-		return fmt.Errorf("%w: a node of an earlier release handles %s, and cannot resume a retried run: upgrade it", fault.ErrInvalid, v.Kind)
-	}
-
-	// Older nodes know no bundles, so one that joins later leaves the run alone. It would use the wrong keys.
 	retrial := runlog.Retrial{Epoch: v.Epoch, Reason: why}
 	if len(units) > 0 {
 		unit, err := c.storeUnit(ctx, c.node.Keys.Find(v.SealedBy), runlog.OriginalID(id), journal.Bundle(units))

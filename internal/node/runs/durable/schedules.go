@@ -52,7 +52,7 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 		return fmt.Errorf("%w: schedule %q: its name must have 1 to %d bytes, and no / or blank", fault.ErrInvalid, s.Name, maxScheduleName)
 	}
 
-	key, err := c.node.KeyForWork(ctx, s.Kind)
+	key, err := c.node.KeyForWork(s.Kind)
 	if err != nil {
 		return err
 	}
@@ -71,11 +71,6 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 		x.Raising = string(binenc.AppendBytes(nil, extension))
 	}
 
-	if !x.ScheduleExtension.IsZero() || run.Key != "" {
-		if err := c.node.RequireLevel(ctx, proto.LevelWorkflows, "a schedule with Overlap or Options"); err != nil {
-			return err
-		}
-	}
 	return c.changeSchedule(ctx, s.Name, c.exec.SetScheduleOp(s.Name, taskqueue.AppendSchedule(nil, &x), c.node.IsStarting(ctx)))
 }
 

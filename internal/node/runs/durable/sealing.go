@@ -44,19 +44,6 @@ func (c *Client) Seal(r *RunSpec) error {
 	return nil
 }
 
-// mayGoToOlderPeers reports whether a member that predates retention may own the run next. Such a member has no key.
-func (r *ownedRun) mayGoToOlderPeers() bool {
-	return r.key == nil && r.client.hasOlderPeers(r.granted.Kind)
-}
-
-// requireLevel returns an error if a run is sealed, and the hubs would not understand that.
-func (c *Client) requireLevel(ctx context.Context, r *RunSpec) error {
-	if r.sealedBy == "" {
-		return nil
-	}
-	return c.node.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
-}
-
 // sealWith seals a run with a key. forked is the plain journal of a fork.
 func (c *Client) sealWith(k *seal.Key, r *RunSpec, forked []byte) {
 	// The run may exist under any key of a rotation, and a transaction cannot ask the ledger first.
@@ -85,18 +72,7 @@ func (c *Client) plainSum(id string, input, forked []byte) uint64 {
 
 // prepare makes the input of a run what the ledger gets. An error means that the run was not raised.
 func (c *Client) prepare(ctx context.Context, r *RunSpec) error {
-	if r.FromDurableRun && !r.isFinal && c.node.SealingKey() != nil {
-		k, err := c.node.KeyForPlainWork(ctx)
-		if err != nil {
-			return err
-		}
-		r.isFinal = k == nil // the journal of the raising run is plain, so the hub learns nothing more
-	}
-
 	if err := c.Seal(r); err != nil {
-		return err
-	}
-	if err := c.requireLevel(ctx, r); err != nil {
 		return err
 	}
 
@@ -213,9 +189,7 @@ func (c *Client) sendSignalValue(ctx context.Context, id, name string, value []b
 		}
 	}
 
-	if k != nil {
-		err = c.node.RequireLevel(ctx, proto.LevelWorkflows, "EncryptionKeys")
-	} else if c.node.OthersSeal() {
+	if k == nil && c.node.OthersSeal() {
 		err = c.CheckPlainSignal(ctx, id)
 	}
 

@@ -24,8 +24,6 @@ const KindPrefix = "_durable:"
 const (
 	// offerPause is how long a node leaves the runs of an event to other nodes.
 	offerPause = time.Second
-	// rescuePause is the least time between two searches for the runs that older nodes have parked.
-	rescuePause = 5 * time.Second
 	// maxPassed is how many passed runs a node remembers.
 	maxPassed = 10_000
 )
@@ -128,7 +126,6 @@ func (c *Client) offeredKinds() []string {
 
 // retryParked retries parked runs, once for each set of offered events. It is called with mu held.
 func (c *Client) retryParked() {
-	c.rescueFromOlderPeers()
 	if len(c.kinds) > 0 && !slices.Equal(c.retriedKinds, c.kinds) && !c.node.Ledger.Alone() {
 		c.retriedKinds = c.kinds
 		c.node.Pool.Go((*retryParkedTask)(c))
@@ -211,45 +208,8 @@ func (c *Client) RetryMisfitsWhen(key string, hasNewWorker func() bool) {
 	})
 }
 
-// rescueFromOlderPeers retries the runs that older nodes have parked, for as long as such a node handles one of
-// this node's events, and twice more. An older node does not pass on a run whose journal it cannot read, and after
-// its end no further node may join. rescueFromOlderPeers is called with mu held.
-func (c *Client) rescueFromOlderPeers() {
-	if c.rescuing || c.leftErr != nil || !slices.ContainsFunc(c.kinds, c.hasOlderPeers) {
-		return
-	}
-
-	c.rescuing = true
-	c.Background(func(ctx context.Context) {
-		// A node that leaves withdraws its events before it has released its last run, hence the second search.
-		for pause, searchesLeft := rescuePause, 2; searchesLeft > 0; {
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-				return
-			}
-
-			began := time.Now()
-			c.retryParkedFor(journal.NeedsNewerRelease)
-			pause = max(rescuePause, 10*time.Since(began)) // an older node may park the same runs again
-
-			c.mu.Lock()
-			if searchesLeft--; slices.ContainsFunc(c.kinds, c.hasOlderPeers) {
-				searchesLeft = 2
-			}
-			c.rescuing = searchesLeft > 0
-			c.mu.Unlock()
-		}
-	})
-}
-
 func (c *Client) isLeaving() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.leaving
-}
-
-// hasOlderPeers reports whether a member that predates retention handles an event.
-func (c *Client) hasOlderPeers(kind string) bool {
-	return c.node.MembersHandling != nil && slices.ContainsFunc(c.node.MembersHandling(KindPrefix+kind), (*members.Member).PredatesRetention)
 }

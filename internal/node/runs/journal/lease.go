@@ -71,10 +71,8 @@ type Lease struct {
 	Unwind    bool // the run has ended and is to be undone: the handler is called for its plans
 
 	// CanWaitInPlans says that the ledger wakes a run for a child or a worker, and keeps deposited outcomes.
+	// The simulated ledgers of package geartest do neither.
 	CanWaitInPlans bool
-
-	// HasOlderPeers says that a node which predates waits in plans handles the event, and may own the run next.
-	HasOlderPeers bool
 
 	// EpochBase is added to Epoch in the run's commands: see runlog.Run.SetEpochBase.
 	EpochBase uint64

@@ -27,9 +27,6 @@ const (
 // newerJournal is the part of ErrNewer that all releases have in the reason why they have parked a run.
 const newerJournal = "written by a newer version"
 
-// NeedsNewerRelease reports whether the reason why a run is parked is that its owner could not read the journal.
-func NeedsNewerRelease(reason string) bool { return strings.Contains(reason, newerJournal) }
-
 // NoWorkerFits begins the reason of a run that is parked because all workers have refused a value of a step.
 const NoWorkerFits = "no worker fits step"
 

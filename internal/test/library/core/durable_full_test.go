@@ -26,17 +26,8 @@ func TestDurable_FullJournalIsCancelled(t *testing.T) {
 		{plans: 1, steps: 90, out: 60_000, rollback: true}, // 2 MB of results are outstanding
 		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
 	} {
-		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, withoutFolding) })
+		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, testcluster.New) })
 	}
-}
-
-func withoutFolding(t testing.TB, nodes geartest.Nodes) *geartest.Cluster {
-	nodes.Configure = func(c *distgear.Config) {
-		if c.Serve != "" {
-			c.MaxLevel = 6 // before retention
-		}
-	}
-	return testcluster.New(t, nodes)
 }
 
 // journalLoad describes a run that fills its journal.

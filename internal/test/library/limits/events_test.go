@@ -12,7 +12,6 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/test/testkit/must"
-	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -211,19 +210,6 @@ func TestLimits_BadValues(t *testing.T) {
 			expect(err, "Key")
 			_, err = good.Call(distgear.WithKey(t.Context(), key), w.front, distgear.Any(), "")
 			expect(err, "Key")
-		}
-	})
-}
-
-func TestLimits_NeedTheirFeatureLevel(t *testing.T) {
-	inClusterBubble(t, func(t *testing.T, w *world) {
-		var m meter
-		n := w.network.Join(distgear.Config{Name: "old", Cluster: "old", Serve: "127.0.0.1:0", MaxLevel: 8, Logger: testcluster.Quiet()})
-		_, raiseErr := (&event{Name: "e", Durable: true}).Raise(t.Context(), n, "", distgear.Key("ann"))
-		for _, err := range []error{raiseErr, n.Handle(&action{Name: "a", Do: m.work(0), Limits: distgear.Limits{Rate: 1}})} {
-			if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "feature level 9") {
-				t.Errorf("got %v", err)
-			}
 		}
 	})
 }

@@ -209,13 +209,3 @@ func TestBackoff_TaskByName(t *testing.T) {
 		}
 	})
 }
-
-func TestBackoff_DurableTaskNeedsLevel(t *testing.T) {
-	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		n := network.Join(distgear.Config{Serve: "127.0.0.1:0", MaxLevel: 8, Logger: testcluster.Quiet()})
-		_, err := executor.Submit(t.Context(), executor.Config{Durable: true}.New(n, "jobs"), failing(nil, nil, 0, distgear.Backoff{Total: time.Hour}), 7)
-		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "feature level 9") {
-			t.Error(err)
-		}
-	})
-}

@@ -60,9 +60,8 @@ func TestDeleteRefusesASearchFromBeforeARetry(t *testing.T) {
 		must.Equal(t, "retried", sum.Done, 1)
 		settle()
 
-		deleter, err := repairs.NewDeleter(t.Context(), nodeapi.Of(n), nodeapi.Of(n).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil), false)
-		must.OK(t, err)
-		_, err = deleter.Delete(t.Context(), "o", before, nil)
+		deleter := repairs.NewDeleter(nodeapi.Of(n).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil), false)
+		_, err := deleter.Delete(t.Context(), "o", before, nil)
 		must.Fail(t, err, repairs.ErrSearchIsOld)
 
 		found, err := deleter.Delete(t.Context(), "o", repairs.Descendants{SearchedAt: time.Now().UnixMilli()}, nil)

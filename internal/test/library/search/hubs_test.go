@@ -100,7 +100,7 @@ func editQueries(n *distgear.Node, edit func(q *ledger.Query)) {
 	}
 }
 
-func TestTheHubSelectsAndAnOlderOneGivesTheSameResult(t *testing.T) {
+func TestTheHubSelectsTheRuns(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		order := failsIfNegative("order")
 		n := network.New(testcluster.Handling(order)).Here()
@@ -113,24 +113,15 @@ func TestTheHubSelectsAndAnOlderOneGivesTheSameResult(t *testing.T) {
 		}
 
 		asker := network.Join(distgear.Config{Name: "asker", Hub: n.HubURL()})
-		pages, older := 0, false
+		pages := 0
 		editQueries(asker, func(q *ledger.Query) {
 			if q.Runs != nil {
 				pages++
 			}
-			if older {
-				q.Runs = nil
-			}
 		})
 
-		for _, older = range []bool{false, true} {
-			pages = 0
-			must.Equal(t, "by time", search(t, asker, record.Query{Before: middle}), "first")
-			must.Equal(t, "by label", search(t, asker, record.Query{Labels: labels{"customer": "ann"}}), "")
-			must.Equal(t, "one page for each search", pages == 2, !older)
-		}
-		for _, err := range asker.SearchRuns(t.Context(), record.Query{Labels: labels{"schedule": "nightly"}}) {
-			wantInvalid(t, err, "upgrade")
-		}
+		must.Equal(t, "by time", search(t, asker, record.Query{Before: middle}), "first")
+		must.Equal(t, "by label", search(t, asker, record.Query{Labels: labels{"customer": "ann"}}), "")
+		must.Equal(t, "one page for each search", pages, 2)
 	})
 }

@@ -229,7 +229,7 @@ func TestSharedTx_HandlerSeesTheChanges(t *testing.T) {
 func TestWorkInTx_Invalid(t *testing.T) {
 	t.Parallel()
 	ctx, n := t.Context(), testcluster.Join(t, distgear.Config{})
-	old := testcluster.Join(t, distgear.Config{Serve: "127.0.0.1:0", MaxLevel: 8})
+	other := testcluster.Join(t, distgear.Config{})
 	durable := executor.Config{Durable: true}
 
 	errorOf := func(_ any, err error) error { return err }
@@ -239,13 +239,10 @@ func TestWorkInTx_Invalid(t *testing.T) {
 		"transaction is nil": func(*shared.Tx) error { return errorOf(measure.RaiseIn(ctx, nil, "")) },
 		"set Config.Durable": func(tx *shared.Tx) error { return errorOf(executor.SubmitIn(ctx, tx, executor.New(n, "a"), count, "")) },
 		"another node": func(tx *shared.Tx) error {
-			return errorOf(executor.SubmitIn(ctx, tx, durable.New(old, "b"), count, ""))
+			return errorOf(executor.SubmitIn(ctx, tx, durable.New(other, "b"), count, ""))
 		},
 		"Priority": func(tx *shared.Tx) error {
 			return errorOf(executor.SubmitIn(ctx, tx, durable.New(n, "b"), count, "", executor.Priority(999)))
-		},
-		"feature level 9": func(*shared.Tx) error {
-			return shared.Atomically(ctx, old, func(tx *shared.Tx) error { return errorOf(measure.RaiseIn(ctx, tx, "")) })
 		},
 	} {
 		if err := shared.Atomically(ctx, n, f); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), want) {

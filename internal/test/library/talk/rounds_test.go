@@ -14,7 +14,6 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/geartest/replay"
-	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -185,27 +184,4 @@ func TestALaterRoundCanBeReplayed(t *testing.T) {
 		_, differs := errors.AsType[*replay.Difference](j.Check(t.Context(), changed))
 		must.Equal(t, "a handler that continues before the plan differs", differs, true)
 	})
-}
-
-func TestALowerLevelIsNamed(t *testing.T) {
-	h, err := hub.Start(t.Context(), hub.Config{Listen: "127.0.0.1:0", MaxLevel: 8})
-	must.OK(t, err)
-	t.Cleanup(h.Close)
-
-	refusals := make(chan error, 6) // holds all of them
-	e := &event{Name: "early", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
-		_, err := r.Receive(ctx, "add")
-		for _, err := range []error{err, r.SetStatus(1), r.Continue(0)} {
-			refusals <- err
-		}
-		return 0, nil
-	}}
-	n := testcluster.Join(t, distgear.Config{Hub: h.URL(), Handlers: []distgear.Handler{e}})
-	must.Result(t, raise(t, n, e, 0))
-
-	_, err = e.Raise(t.Context(), n, 0, distgear.ID("r"), add(1, ""))
-	for _, err := range []error{err, n.TellRun(t.Context(), "r", add(1, "a")), n.AskRun(t.Context(), "r", add(1, ""), nil), <-refusals, <-refusals, <-refusals} {
-		must.Fail(t, err, distgear.ErrInvalid)
-		must.Equal(t, "the level is named in "+err.Error(), strings.Contains(err.Error(), "needs feature level 9"), true)
-	}
 }
