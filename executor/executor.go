@@ -16,7 +16,7 @@
 // the load. Workers may come and go at any time.
 //
 // A worker runs an action as [distgear.Action.Call] does: Timeout, Heartbeat, Retries, Backoff, Idempotent, Permanent,
-// Clean, RetryAfter and panics mean the same. [distgear.IdempotencyKey] returns the task's ID in every
+// Clean, RetryAfter and panics mean the same. [distgear.IdempotencyKey] is the same in every
 // attempt. Action.QueueTimeout does not apply; use [Deadline] instead. If the action of a worker sets a longer
 // Timeout than a durable task was submitted with, the longer one counts.
 //
@@ -81,6 +81,9 @@ var (
 	// ErrNoTask means that no task has the ID, or that its result is no longer retained.
 	ErrNoTask = tasks.ErrNoTask
 
+	// ErrNoBatch means that no task was submitted with a [Batch], or that the batch is no longer retained.
+	ErrNoBatch = tasks.ErrNoBatch
+
 	// ErrNoSchedule means that the executor has no schedule of that name. Such an error also
 	// matches distgear.ErrInvalid.
 	ErrNoSchedule = tasks.ErrNoSchedule
@@ -119,8 +122,9 @@ type Config struct {
 	// worker keeps working.
 	Sticky bool
 
-	// Retain is how long the result of a task with an ID is kept; zero means 1 min. No result is
-	// forgotten early. With 2 000 000 results, an executor that is not durable treats a new ID as
+	// Retain is how long the result of a task with an ID is kept, and so how long the ID makes no new
+	// task. Zero means a day if the executor is durable and the submitter has given the [ID], and otherwise 1 min. No
+	// result is forgotten early. With 2 000 000 results, an executor that is not durable treats a new ID as
 	// beyond Capacity. A durable one returns ErrFull when its hub has no space for more.
 	Retain time.Duration
 
@@ -199,6 +203,10 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 	}
 	if limits.Capacity == 0 {
 		limits.Capacity = defaultCapacity
+	}
+
+	if c.Durable && api.Ledger.Alone() { // no ledger applies the default of durable tasks
+		limits.Retain = cmp.Or(limits.Retain, taskqueue.DurableRetain)
 	}
 
 	e.fast = tasks.NewFastQueue(api, name, limits, c.Refuse, c.grace())
@@ -405,8 +413,10 @@ type BatchEnd struct {
 }
 
 // AwaitBatch waits until all tasks submitted so far with the given [Batch] have ended, and counts
-// their outcomes. An ended batch is kept for the longest [Retain] of its tasks. An
-// unknown batch counts as ended, with no tasks.
+// their outcomes. An ended batch is kept for the longest [Retain] of its tasks. If one has failed, it is
+// kept for Config.RetainFailed, or seven days if that is zero. Tasks that come meanwhile add to its counts.
+//
+// The error is [ErrNoBatch] if the batch has had no task, or is no longer kept.
 func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, error) {
 	if e.configErr != nil {
 		return BatchEnd{}, e.configErr
@@ -424,6 +434,9 @@ func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, erro
 	if err := tasks.Await(ctx, e.queue, ended); err != nil {
 		stop()
 		return BatchEnd{}, err
+	}
+	if end.Err == nil && end.OK+end.Failed == 0 {
+		return BatchEnd{}, fmt.Errorf("%w: batch %q of executor %q", ErrNoBatch, batch, e.name)
 	}
 	return BatchEnd{end.OK, end.Failed}, end.Err
 }

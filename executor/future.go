@@ -7,12 +7,23 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
 // TaskID identifies a task. It is the value of the [ID] option, or else a generated unique name.
-// [distgear.IdempotencyKey] returns either kind, but [Find] does not know generated names.
+// [Find] does not know generated names.
 type TaskID string
+
+// CurrentID returns the ID of the task that runs with ctx, or "" outside of tasks. To make an action
+// idempotent, use [distgear.IdempotencyKey]: an ID may stand for another input once it is forgotten.
+func CurrentID(ctx context.Context) TaskID {
+	a := tasks.AttemptOf(ctx)
+	if a == nil {
+		return ""
+	}
+	return TaskID(ids.Unmarked(distgear.IdempotencyKey(a)))
+}
 
 // Future is a handle on the result of a task. It is safe for concurrent use.
 type Future[Out any] struct {

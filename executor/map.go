@@ -69,23 +69,40 @@ func (c *collector) next(ctx context.Context, q tasks.Queue) (*tasks.Job, error)
 	}
 }
 
-// AsCompleted yields the futures in the order in which they end. If ctx ends, the sequence stops
-// early without an error.
-func AsCompleted[Out any](ctx context.Context, fs ...*Future[Out]) iter.Seq[*Future[Out]] {
-	return func(yield func(*Future[Out]) bool) {
+// AsCompleted yields the futures in the order in which they end. The error of a task comes from the Wait of its future.
+//
+// If ctx ends first, AsCompleted yields an error that wraps ctx's cause, and stops. The future beside that error belongs
+// to no task, and its Wait returns the same error. The remaining tasks continue.
+func AsCompleted[Out any](ctx context.Context, fs ...*Future[Out]) iter.Seq2[*Future[Out], error] {
+	return func(yield func(*Future[Out], error) bool) {
 		c := newCollector()
 		for _, f := range fs {
 			f.job.Notify(c)
 			tasks.ExpectJobs(ctx, f.core.queue, &f.job)
 		}
 
-		for range fs {
+		for ended := range fs {
 			j, err := c.next(ctx, fs[0].core.queue)
-			if err != nil || !yield(futureOf[Out](j)) {
+			if err != nil {
+				err = fmt.Errorf("stopped waiting for %d of %d tasks: %w", len(fs)-ended, len(fs), err)
+				yield(failedFuture[Out](fs[0].core, err), err)
+				return
+			}
+			if !yield(futureOf[Out](j), nil) {
 				return
 			}
 		}
 	}
+}
+
+// failedFuture returns a future that has no task, and has ended with err. A loop that ignores the second value of
+// AsCompleted gets the error from it.
+func failedFuture[Out any](e *core, err error) *Future[Out] {
+	f := &foundTask[Out]{}
+	f.core = e
+	f.job.Init(&tasks.Spec{}, "", nil, f)
+	f.job.End(err)
+	return &f.Future
 }
 
 // Map runs a for each input and yields the results as they arrive or, with [Ordered], in the order

@@ -23,8 +23,9 @@ type (
 	// ID names a task, in at most 200 bytes without blanks. A task without an ID cannot be found
 	// with [Find], and is forgotten when it ends.
 	//
-	// Submitting a known ID again creates no new task, whatever the input: the future ends as the
-	// existing task does. If the action differs, the error is [distgear.ErrConflict].
+	// Submitting a known ID again creates no new task: the future ends as the existing task does. If the
+	// action or the input differs, or the submission names another [Batch], the error is [distgear.ErrConflict].
+	// An ID is known until the [Retain] of its task is over.
 	ID string
 
 	// Delay is how long a task waits before it may start.

@@ -219,15 +219,16 @@ func ids(t *testing.T, p *pool) {
 	ctx := t.Context()
 	id := executor.ID("the-one")
 	f, err := executor.Submit(ctx, p.Executor, keyed, struct{}{}, id)
-	if v, err := wait(t, f, err); v != "the-one" || err != nil || f.ID() != "the-one" {
-		t.Error(v, err, f.ID())
+	key, err := wait(t, f, err)
+	if !strings.HasPrefix(key, "the-one~") || err != nil || f.ID() != "the-one" {
+		t.Error(key, err, f.ID())
 	}
 	g, err := executor.Submit(ctx, p.Executor, keyed, struct{}{}, id)
-	if v, err := wait(t, g, err); v != "the-one" || err != nil || g == f {
+	if v, err := wait(t, g, err); v != key || err != nil || g == f {
 		t.Error("the same task again:", v, err)
 	}
 	h, err := executor.Find[string](ctx, p.Executor, "the-one")
-	if v, err := wait(t, h, err); v != "the-one" || err != nil {
+	if v, err := wait(t, h, err); v != key || err != nil {
 		t.Error("found:", v, err)
 	}
 	if k, err := executor.Find[int](ctx, p.Executor, "the-one"); err == nil {
@@ -290,7 +291,7 @@ func times(t *testing.T, p *pool) {
 
 func batches(t *testing.T, p *pool) {
 	ctx := t.Context()
-	if e, err := p.AwaitBatch(ctx, "nothing"); e != (executor.BatchEnd{}) || err != nil {
+	if e, err := p.AwaitBatch(ctx, "nothing"); e != (executor.BatchEnd{}) || !errors.Is(err, executor.ErrNoBatch) {
 		t.Error(e, err)
 	}
 	for i := range 20 {

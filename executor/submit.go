@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/base/backoff"
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/node/heartbeat"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
@@ -163,9 +164,24 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 	if err := e.api.BeforeEffect(ctx); err != nil {
 		return err
 	}
+	if id != "" {
+		spec.Sums = t.sums(id, in) // an ID comes with options, so spec is not shared
+	}
 	t.job.Init(spec, id, p.action, t)
 	t.job.JoinTrace(ctx, e.api)
 	return nil
+}
+
+// sums returns the checksums by which a repeated submission of the task is recognized.
+func (t *task[In, Out]) sums(id string, in In) taskqueue.Sums {
+	payload := t.raw
+	if t.prepared.inputAsIs {
+		var err error
+		if payload, err = t.AppendInput(nil); err != nil { // such as NaN, which may pass within a process
+			payload = fmt.Appendf([]byte{codec.TagRaw}, "%#v", in)
+		}
+	}
+	return t.core.api.HideSums(id, nodeapi.PlainSums(payload, in))
 }
 
 // checkSize returns an error if an input or result of n bytes is too large to send.
@@ -229,7 +245,7 @@ func (t *task[In, Out]) CopyResult(from tasks.Body) error { return t.copyResult(
 // it. It waits only while the executor is full or, for a durable executor, until the ledger has
 // stored the task. ctx bounds only that wait, not the task.
 //
-// The errors [distgear.ErrInvalid], [ErrFull], [ErrShutdown] and [distgear.ErrLeft] mean that the
+// The errors [distgear.ErrInvalid], [distgear.ErrConflict], [ErrFull], [ErrShutdown] and [distgear.ErrLeft] mean that the
 // task was not accepted, unless the error also wraps [distgear.ErrUnknown].
 func Submit[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[In, Out], in In, opts ...TaskOption) (*Future[Out], error) {
 	if err := checkAccepting(ctx, ex); err != nil {

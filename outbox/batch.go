@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/node/txwork"
 )
 
@@ -88,7 +89,7 @@ func (f *forwarder) forward(ctx context.Context, o *owner, rows []row) (progress
 // prepare returns the entries of those rows that may be submitted. It refuses or postpones the others.
 func (f *forwarder) prepare(ctx context.Context, rows []row) (batch []entry, err error) {
 	admitted := map[txwork.LocalQueue]int{}
-	localKinds := map[[2]string]string{} // by executor and ID
+	localTasks := map[[2]string]taskqueue.Identity{} // by executor and ID
 
 	for i := range rows {
 		e := entry{row: &rows[i]}
@@ -102,13 +103,13 @@ func (f *forwarder) prepare(ctx context.Context, rows []row) (batch []entry, err
 		case !txwork.IsLocal(f.node, e.executor):
 			e.op, why = e.work.Prepare(ctx, f.node, e.age)
 		default:
-			// The queue can judge a second action under one ID only when it has the first.
+			// The queue can judge a second task under one ID only when it has the first.
 			id := [2]string{e.executor, e.work.Spec.ID}
-			if kind, repeated := localKinds[id]; repeated && kind != e.work.Spec.Kind {
+			if localTasks[id].Excludes(e.work.Spec.Identity()) {
 				return batch, nil
 			}
 			if why = f.admitLocally(ctx, &e, admitted); why == nil {
-				localKinds[id] = e.work.Spec.Kind
+				localTasks[id] = e.work.Spec.Identity()
 			}
 		}
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+
+	"github.com/distgear/distgear/internal/base/ids"
 )
 
 // A Scope is the part of a handler's context that logs, traces and a leaving node need. It is
@@ -57,7 +59,7 @@ func (s *Scope) Locate(key string) Position {
 	undo := strings.HasSuffix(key, "/undo")
 	switch {
 	case s.Operation == Task:
-		return Position{Task: key}
+		return Position{Task: ids.Unmarked(key)}
 	case s.Operation == Event && !undo:
 		return Position{Run: key}
 	}

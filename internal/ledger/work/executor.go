@@ -303,6 +303,7 @@ func (x *Executor) submit(c *Call) {
 		x.invalid(c)
 		return
 	}
+	x.readSums(c)
 	if x.raising.Signal != "" && x.raiseOrSignal(c) {
 		return
 	}
@@ -440,6 +441,9 @@ func (x *Executor) watch(c *Call, t *taskqueue.Task[string]) {
 		}
 	case proto.StartWatch:
 		x.queue.Watch(&x.out, c.By, t)
+		if x.comparesInputs(c) { // the node compares later submissions itself, as long as it watches the task
+			x.output.Key = t.Identity().Append(nil)
+		}
 		if done, total := t.Progress(); done != 0 || total != 0 {
 			x.buf = taskqueue.AppendProgressNotice(x.buf[:0], &taskqueue.ProgressNotice{ID: t.ID, Done: done, Total: total})
 			x.output.Val = x.buf
@@ -504,7 +508,7 @@ func (x *Executor) flushEffects(c *Call) {
 			t := e.Task
 			g := taskqueue.Grant{Lease: e.Lease, ID: t.ID, Kind: t.Kind(), Key: t.Key(), Trace: t.Trace(), Attempt: uint32(t.Attempts) + 1, Timeout: t.Timeout, Input: []byte(t.Value())}
 			if x.tasksAsRuns {
-				g.Timeout = t.TimeoutAtWorker()
+				g.Timeout, g.Sum = t.TimeoutAtWorker(), t.KeySum()
 			}
 			if r := x.runs[t.Number]; r != nil {
 				x.sendRunFields(c, to, t, r)

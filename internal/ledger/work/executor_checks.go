@@ -39,6 +39,8 @@ type Identity struct {
 	Sum       uint64 // of the input of a run
 	Debounced bool   // the ID may not become that of a run
 
+	Task taskqueue.Identity // zero for a run
+
 	// Of a raise with a signal: see CheckSignal.
 	Signal     string
 	RaiseBytes int
@@ -62,8 +64,12 @@ func (x *Executor) CheckSubmission(c *Call, earlier int) (id string, identity Id
 		return "", identity, taskqueue.ErrInvalid
 	}
 
+	x.readSums(c)
 	it := x.items[0]
 	id, identity.Kind = it.Spec.ID, it.Spec.Kind
+	if x.comparesInputs(c) {
+		identity.Task = it.Spec.Identity()
+	}
 	if x.role == roleRuns {
 		if x.isChild(id) {
 			return id, identity, taskqueue.ErrInvalid

@@ -13,7 +13,7 @@ func (m *Machine[V]) Admits(s *Spec, earlier int) error {
 	if err := s.validate(m.longestID()); err != nil {
 		return err
 	}
-	if t := m.findKnown(s.ID, false); t != nil && t.Kind() != s.Kind {
+	if t := m.findKnown(s.ID, false); t != nil && m.conflicts(t, s.Identity()) {
 		return ErrConflict
 	}
 

@@ -1,6 +1,7 @@
 package taskqueue
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/distgear/distgear/internal/machine"
@@ -65,13 +66,13 @@ func (m *Machine[V]) taskLeftBatch(out *Out[V], b *batch[V]) {
 	}
 }
 
-// rejoinBatch counts a failed task as pending again. A batch that has ended stays as it is.
+// rejoinBatch counts a failed task as pending again. Without IDRules.Strict, a batch that has ended stays as it is.
 func (m *Machine[V]) rejoinBatch(t *Task[V]) {
 	if t.Batch() == "" {
 		return
 	}
 	b := m.batches[t.Batch()]
-	if b == nil || b.pending == 0 {
+	if b == nil || b.pending == 0 && (!m.idRules.Strict || b.failed == 0) {
 		return
 	}
 	b.failed = max(b.failed-1, 0)
@@ -100,6 +101,11 @@ func (m *Machine[V]) forgetOldestBatch() {
 func (m *Machine[V]) keepBatchWith(t *Task[V]) {
 	if r := t.rare; m.deployRules && r.retain != 0 && t.Batch() != "" {
 		r.batch.keptUntil = max(r.batch.keptUntil, addTime(m.now, r.retain))
+	}
+
+	// Otherwise a later task would begin the batch anew, and AwaitBatch would count no failure.
+	if b := t.rare.batch; m.idRules.Strict && t.HasFailed() && t.Batch() != "" {
+		b.keptUntil = max(b.keptUntil, addTime(m.now, cmp.Or(m.limits.RetainFailed, failedBatchRetain)))
 	}
 }
 

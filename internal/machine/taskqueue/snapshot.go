@@ -34,6 +34,12 @@ const (
 	taskKeptFailed             // its retainFailed follows
 )
 
+// Further flags of a task, in the byte of its State.
+const (
+	taskSummed = 1 << 7 // its Sums follow
+	taskMarked = 1 << 6 // rareFields.marked
+)
+
 // The flags of a machine.
 const (
 	machineLimitsSet = 1 << iota
@@ -167,7 +173,14 @@ func (w *writer[V]) batches(m *Machine[V]) {
 func (w *writer[V]) task(t *Task[V]) {
 	flags := flagBits(t.watcher != 0, t.rare != nil, t.Epoch != 0 || t.State >= Parked, t.Generated, t.condition != Busy || t.nextClaim != 0, t.long() != nil,
 		t.FixedTimeout, t.rare != nil && t.rare.retainFailed != 0)
-	w.byte(flags, byte(t.State))
+	state := byte(t.State)
+	if t.sums() != "" {
+		state |= taskSummed
+		if t.rare.marked {
+			state |= taskMarked
+		}
+	}
+	w.byte(flags, state)
 	w.uint(w.numberOf(t.lane), uint64(t.Epoch), uint64(t.Size))
 	w.byte(byte(t.recall))
 	if w.omitsIDs {
@@ -196,6 +209,9 @@ func (w *writer[V]) task(t *Task[V]) {
 	}
 	if flags&taskKeptFailed != 0 {
 		w.uint(uint64(t.rare.retainFailed))
+	}
+	if state&taskSummed != 0 {
+		w.text(string(t.rare.sums))
 	}
 }
 
@@ -427,7 +443,8 @@ func (r *restorer[V]) batches() {
 
 func (r *restorer[V]) task() *Task[V] {
 	flags := r.Flags(taskWatched | taskRare | taskRan | taskGenerated | taskNested | taskLong | taskFixed | taskKeptFailed)
-	t := &Task[V]{State: State(r.Byte()), Generated: flags&taskGenerated != 0, FixedTimeout: flags&taskFixed != 0}
+	state := r.Byte()
+	t := &Task[V]{State: State(state &^ (taskSummed | taskMarked)), Generated: flags&taskGenerated != 0, FixedTimeout: flags&taskFixed != 0}
 	r.require(t.State <= Ended)
 
 	l := pick(&r.reader, r.lanes)
@@ -466,6 +483,11 @@ func (r *restorer[V]) task() *Task[V] {
 	if flags&taskKeptFailed != 0 {
 		r.require(t.rare != nil && t.State == Ended)
 		t.needRare().retainFailed = r.time()
+	}
+	if state&(taskSummed|taskMarked) != 0 {
+		sums := Sums(r.Text())
+		r.require(t.rare != nil && state&taskSummed != 0 && sums != "" && sums.IsValid())
+		t.needRare().sums, t.rare.marked = sums, state&taskMarked != 0
 	}
 	return t
 }

@@ -31,6 +31,9 @@ type Spec struct {
 
 	// FixedTimeout says that no worker lengthens Timeout: see timeouts.go. AppendSpec leaves it out.
 	FixedTimeout bool
+
+	// Sums are those of the input, if the submitter has chosen the ID. AppendSpec leaves them out.
+	Sums Sums
 }
 
 // How long the texts of a Spec may be, in bytes.

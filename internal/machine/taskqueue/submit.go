@@ -48,7 +48,7 @@ func (m *Machine[V]) Submit(out *Out[V], who machine.Who, opts SubmitOptions, it
 		it := &items[n]
 		if err := it.Spec.validate(m.longestID()); err != nil {
 			out.refuse(who, it.Spec.ID, err)
-		} else if !m.joinKnown(out, who, opts, m.findKnown(it.Spec.ID, it.Unarchived), it.Spec.Kind) {
+		} else if !m.joinKnown(out, who, opts, m.findKnown(it.Spec.ID, it.Unarchived), it.Spec.Identity()) {
 			if !m.hasRoomFor(it.Spec.ID, it.Spec.Batch, opts.Depth) {
 				break
 			}
@@ -87,13 +87,13 @@ func (m *Machine[V]) findKnown(id string, unarchived bool) *Task[V] {
 }
 
 // joinKnown reports whether t, the result of findKnown, is a task. If so, it watches the task for the
-// submitter, or refuses the submitter's task if that is of another kind.
-func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions, t *Task[V], kind string) bool {
+// submitter, or refuses the submitter's task if that is other work.
+func (m *Machine[V]) joinKnown(out *Out[V], who machine.Who, opts SubmitOptions, t *Task[V], submitted Identity) bool {
 	if t == nil {
 		return false
 	}
 
-	if t.Kind() != kind {
+	if m.conflicts(t, submitted) {
 		out.refuse(who, t.ID, ErrConflict)
 		return true
 	}
@@ -114,8 +114,8 @@ func (m *Machine[V]) prepare(it *Item[V], c claim) {
 	t.Timeout, t.FixedTimeout, t.Size, t.Retries = s.Timeout, s.FixedTimeout, s.Size, s.Retries
 	m.dispatch.add(t, classID{Kind: s.Kind, Labels: s.Labels, Idempotent: s.Idempotent}, s.Key, rankOf(s.Priority, c))
 
-	if s.Batch != "" || s.Deadline != 0 || s.Retain != 0 {
-		t.rare = &rareFields[V]{batchName: s.Batch, deadline: s.Deadline, retain: s.Retain}
+	if s.Batch != "" || s.Deadline != 0 || s.Retain != 0 || s.Sums != "" {
+		t.rare = &rareFields[V]{batchName: s.Batch, deadline: s.Deadline, retain: s.Retain, sums: s.Sums}
 		if s.joinsBatch() {
 			t.rare.batch = m.findOrAddBatch(s.Batch)
 			t.rare.batch.pending++
@@ -251,7 +251,7 @@ func (m *Machine[V]) admitWaiting(out *Out[V]) {
 func (m *Machine[V]) admit(out *Out[V], s *submission[V]) bool {
 	for len(s.tasks) > 0 {
 		t := s.tasks[0]
-		known := m.joinKnown(out, s.who, s.opts, m.findKnown(t.ID, false), t.Kind())
+		known := m.joinKnown(out, s.who, s.opts, m.findKnown(t.ID, false), t.Identity())
 		if !known && !m.hasRoomFor(t.ID, t.Batch(), s.opts.Depth) {
 			return false
 		}

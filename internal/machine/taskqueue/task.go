@@ -104,6 +104,9 @@ type rareFields[V any] struct {
 	watchers  []machine.Session // besides Task.watcher
 	history   []Attempt
 
+	sums   Sums // Spec.Sums
+	marked bool // the idempotency key has the first of sums: see keepsKey
+
 	failure V // of the last failed report
 	failed  bool
 

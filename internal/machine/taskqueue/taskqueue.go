@@ -58,6 +58,7 @@
 //	task.go, spec.go        a task, and its description by the submitter
 //	effects.go, errors.go   results of operations
 //	submit.go               accepting tasks, and waiting for capacity
+//	identity.go             the work for which an ID stands
 //	long.go                 a task's backoff and its checkpoint
 //	timeouts.go             the timeout of an attempt, which its worker may lengthen
 //	reports.go              workers' reports, and retries
@@ -134,6 +135,7 @@ type Machine[V any] struct {
 	failures   uint64 // see Failures; not in snapshots
 	paused     string // the reason; empty: the machine is not paused
 
+	idRules     IDRules   // see SetIDRules
 	deployRules bool      // see UseDeployRules
 	wishes      []wish    // the latest is last
 	totalFailed uint64    // tasks that have failed for good
@@ -252,6 +254,10 @@ func (m *Machine[V]) leaseReady(out *Out[V]) {
 		t.State, t.Since = Leased, m.now
 		m.counts[Ready]--
 		m.counts[Leased]++
+		if !t.keepsKey() {
+			m.handleMisfit(out, t, &Report[V]{Message: otherKeyReason})
+			continue
+		}
 		out.add(StartTask, worker, t)
 		m.reportMove(out, t, worker, MoveOwned)
 	}

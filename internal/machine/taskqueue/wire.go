@@ -37,7 +37,7 @@ func (s *Spec) hasRareFields() bool {
 func AppendSpec(b []byte, s, previous *Spec, input []byte) []byte {
 	if previous != nil {
 		same := *previous
-		same.ID, same.Size = s.ID, s.Size
+		same.ID, same.Size, same.Sums = s.ID, s.Size, s.Sums
 		if same == *s {
 			b = append(b, specSame)
 			b = appendText(b, s.ID)
@@ -122,6 +122,7 @@ type Grant struct {
 	Attempt uint32 // counts the attempts that count for Retries, from 1
 	Timeout uint32 // ms
 	Input   []byte
+	Sum     uint64 // Task.KeySum; only a worker with MarksLabel can parse a grant that has one
 }
 
 // AppendGrant appends a grant.
@@ -132,7 +133,11 @@ func AppendGrant(b []byte, g *Grant) []byte {
 	b = appendText(b, g.keyWithTrace())
 	b = binary.AppendUvarint(b, uint64(g.Attempt))
 	b = binary.AppendUvarint(b, uint64(g.Timeout))
-	return appendText(b, g.Input)
+	b = appendText(b, g.Input)
+	if g.Sum != 0 {
+		b = binary.AppendUvarint(b, g.Sum)
+	}
+	return b
 }
 
 // ParseGrant parses the grant of the task with a number. Input points into b.
@@ -142,6 +147,10 @@ func ParseGrant(number uint64, b []byte) (g Grant, err error) {
 	g.ID, g.Kind, g.Key = r.Text(), r.Text(), r.Text()
 	g.Attempt, g.Timeout = r.Uint32(), r.Uint32()
 	g.Input = r.Bytes()
+	if !r.atEnd() {
+		g.Sum = r.Uvarint()
+		r.require(g.Sum != 0)
+	}
 	g.splitKey()
 	return g, r.end()
 }

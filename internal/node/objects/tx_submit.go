@@ -56,7 +56,7 @@ func (p *submitPart) admitLocally(before []txPart) error {
 		if !ok || other.queue != p.queue {
 			continue
 		}
-		if other.work.Spec.ID == p.work.Spec.ID && other.work.Spec.Kind != p.work.Spec.Kind {
+		if other.work.Spec.ID == p.work.Spec.ID && other.work.Spec.Identity().Excludes(p.work.Spec.Identity()) {
 			return p.work.ConflictError()
 		}
 		earlier++

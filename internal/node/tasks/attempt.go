@@ -20,7 +20,7 @@ import (
 // their context, so an Attempt is never reused. The queue sets the exported fields before
 // Worker.Enqueue and does not change them afterwards.
 type Attempt struct {
-	*runner.Context        // cancelled when the attempt shall stop; its CommandKey is the task's ID
+	*runner.Context        // cancelled when the attempt shall stop; its CommandKey is the task's idempotency key
 	Kind            string // the action
 	Number          uint32 // of the attempt, from 1
 	Timeout         uint32 // ms it may run; 0: no bound

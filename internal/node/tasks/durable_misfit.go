@@ -30,9 +30,9 @@ func programOf(w *Worker) string {
 	return fmt.Sprintf("%x", h.Sum(nil)[:8])
 }
 
-// withProgram returns the labels of a worker's offer with taskqueue.ProgramLabel.
+// withProgram returns the labels of a worker's offer with those that describe its program.
 func (dw *durableWorker) withProgram(labels map[string]string) map[string]string {
-	all := map[string]string{taskqueue.ProgramLabel: dw.program}
+	all := map[string]string{taskqueue.ProgramLabel: dw.program, taskqueue.MarksLabel: "1"}
 	maps.Copy(all, labels)
 	return all
 }

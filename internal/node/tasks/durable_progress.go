@@ -50,7 +50,7 @@ func (a *durableAttempt) progressRoute(*Attempt) runner.ProgressRoute {
 // SendProgress implements runner.ProgressSink.
 func (a *durableAttempt) SendProgress(p wire.Progress) {
 	if a.sealer != nil && p.Value != "" {
-		p.Value = string(a.sealer.Seal([]byte(p.Value), seal.Status(a.CommandKey)))
+		p.Value = string(a.sealer.Seal([]byte(p.Value), seal.Status(a.id)))
 	}
 
 	q := a.holder.q

@@ -39,9 +39,10 @@ const (
 type durableEntry struct {
 	id        string
 	job       *Job
-	otherJobs []*Job       // other handles of the same task
-	input     []byte       // nil once the task is accepted
-	sealedBy  sealed.KeyID // the key of input, if any
+	otherJobs []*Job              // other handles of the same task
+	found     *taskqueue.Identity // of the task that Find has found; nil if the hub has not said
+	input     []byte              // nil once the task is accepted
+	sealedBy  sealed.KeyID        // the key of input, if any
 	state     uint8
 	submitted bool          // by this node
 	generated bool          // the ID was not chosen by the caller
@@ -61,6 +62,14 @@ func (e *durableEntry) eachJob(f func(*Job)) {
 	for _, j := range e.otherJobs {
 		f(j)
 	}
+}
+
+// excludes reports whether a job is other work than the entry's task.
+func (e *durableEntry) excludes(j *Job) bool {
+	if e.submitted {
+		return e.job.spec.Identity().Excludes(j.spec.Identity())
+	}
+	return e.found != nil && e.found.Excludes(j.spec.Identity())
 }
 
 // fitsOperationOf reports whether two entries agree in all that an operation says once for its tasks.
@@ -283,8 +292,8 @@ func (d *DurableQueue) enqueue(s *submission, es []*durableEntry) error {
 			q.entries[e.id] = e
 			q.pending++
 			q.lane(e.how.depth).unsent.push(e)
-		case existing.job.Kind() != "" && existing.job.Kind() != e.job.Kind(): // a job of Find has no kind
-			q.rejectJob(s, e.job, fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, e.id))
+		case existing.excludes(e.job):
+			q.rejectJob(s, e.job, fault.TaskConflict(e.id))
 		default:
 			e.job.SetProgress(existing.job.Progress())
 			existing.otherJobs = append(existing.otherJobs, e.job)
@@ -507,6 +516,7 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 		}
 
 		op := proto.Op{Verb: proto.VerbTaskSubmit, Val: buf, A: proto.SubmitWatches, B: uint64(lane.depth)}
+		op.Key = b.sums()
 		if b.entries[0].how.awaited {
 			op.A |= proto.SubmitAwaited
 		}
@@ -542,6 +552,17 @@ func (q *ledgerQueue) flushLane(lane *submitLane) {
 		lane.inFlight = append(lane.inFlight, b)
 		q.sendDepths(b.deepened())
 	}
+}
+
+// sums returns the list of the tasks' checksums, or nil if none has any.
+func (b *submitOp) sums() (list []byte) {
+	if !slices.ContainsFunc(b.entries, func(e *durableEntry) bool { return e.job.spec.Sums != "" }) {
+		return nil
+	}
+	for _, e := range b.entries {
+		list = taskqueue.AppendSums(list, e.job.spec.Sums)
+	}
+	return list
 }
 
 // deepened returns the tasks that have become awaited since they were submitted.
@@ -623,7 +644,11 @@ func (q *ledgerQueue) handleRefusal(b []byte) error {
 		return err
 	}
 
-	why = fmt.Errorf("%w: task %q of executor %q", taskError(why), id, q.name)
+	if errors.Is(why, taskqueue.ErrConflict) {
+		why = fault.TaskConflict(id)
+	} else {
+		why = fmt.Errorf("%w: task %q of executor %q", taskError(why), id, q.name)
+	}
 	accepted := e.state == entryAccepted
 	subs, jobs := append([]*submission{e.sub}, e.otherSubs...), append([]*Job{e.job}, e.otherJobs...)
 	e.sub, e.otherSubs = nil, nil

@@ -182,7 +182,14 @@ func (q *ledgerQueue) sendWatch(e *durableEntry) {
 func (q *ledgerQueue) handleWatchAnswer(e *durableEntry, o *proto.Output) {
 	switch {
 	case e.state != entryAccepted:
+	case o.Code == machine.OK && e.submitted && taskqueue.ParseIdentity(o.Key).Excludes(e.job.spec.Identity()):
+		q.drop(e, fmt.Errorf("%w: %q of executor %q: another task has its ID by now", ErrNoTask, e.id, q.name))
 	case o.Code == machine.OK:
+		if !e.submitted {
+			e.found = new(taskqueue.ParseIdentity(o.Key))
+			q.rejectOtherWork(e)
+		}
+
 		// The value is empty if there was no progress yet, or if an older hub does not send it.
 		if a, err := taskqueue.ParseProgressNotice(o.Val); err == nil && len(o.Val) > 0 {
 			e.eachJob(func(j *Job) { j.SetProgress(a.Done, a.Total) })
@@ -190,6 +197,16 @@ func (q *ledgerQueue) handleWatchAnswer(e *durableEntry, o *proto.Output) {
 		e.answer(nil)
 	default:
 		q.drop(e, fmt.Errorf("%w: %q of executor %q", ErrNoTask, e.id, q.name))
+	}
+}
+
+// rejectOtherWork refuses the submissions that have joined a call of Find before the ledger said which task it is.
+func (q *ledgerQueue) rejectOtherWork(e *durableEntry) {
+	for i := len(e.otherSubs) - 1; i >= 0; i-- { // each has its job at the same index until it is answered
+		if j := e.otherJobs[i]; e.excludes(j) {
+			q.rejectJob(e.otherSubs[i], j, fault.TaskConflict(e.id))
+			e.otherSubs, e.otherJobs = slices.Delete(e.otherSubs, i, i+1), slices.Delete(e.otherJobs, i, i+1)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
@@ -45,7 +46,7 @@ type durableAttempt struct {
 
 	holder   *durableWorker
 	lease    taskqueue.Lease
-	key      string // of the task
+	id, key  string // of the task
 	resumed  string // the task's checkpoint when it was leased
 	fetching bool   // the worker does not have it yet: it is paused, or its input has not arrived or is not open
 
@@ -181,8 +182,8 @@ func (q *ledgerQueue) handleLease(number uint64, b, placement []byte) error {
 		return nil
 	}
 
-	a := &durableAttempt{holder: dw, lease: g.Lease, key: g.Key, resumed: taskqueue.PlacedCheckpoint(placement)}
-	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID}, g.Kind, g.Attempt, g.Timeout, a
+	a := &durableAttempt{holder: dw, lease: g.Lease, id: g.ID, key: g.Key, resumed: taskqueue.PlacedCheckpoint(placement)}
+	a.Context, a.Kind, a.Number, a.Timeout, a.Reporter = &runner.Context{CommandKey: g.ID + ids.Mark(g.Sum)}, g.Kind, g.Attempt, g.Timeout, a
 	a.depth = depth
 	a.setTrace(g.Trace)
 	q.leases[number] = a
@@ -327,13 +328,13 @@ func (a *durableAttempt) wasCutByStop(rep *wire.Report) bool {
 // node must neither withdraw nor leave: the ledger would count the attempt as lost.
 func (a *durableAttempt) storeResult(payload []byte) {
 	q, l := a.holder.q, a.lease
-	payload = a.sealer.Seal(payload, seal.Result(a.CommandKey))
+	payload = a.sealer.Seal(payload, seal.Result(a.id))
 	held := q.node.Hold()
 	q.mu.Lock()
 	q.uploads++
 	q.mu.Unlock()
 
-	q.startTransfer(&durableStore{q: q, id: a.CommandKey, epoch: l.Epoch, payload: payload, done: func(val []byte, err error) {
+	q.startTransfer(&durableStore{q: q, id: a.id, epoch: l.Epoch, payload: payload, done: func(val []byte, err error) {
 		r := taskqueue.Report[[]byte]{Lease: l, Outcome: taskqueue.OK, Val: val}
 		if err != nil {
 			failed := fault.Report(err) // the action has run, but its result is lost
@@ -353,7 +354,7 @@ func (a *durableAttempt) storeResult(payload []byte) {
 
 // ledgerReport converts a report to the ledger's form. It does not need mu.
 func (a *durableAttempt) ledgerReport(rep *wire.Report) taskqueue.Report[[]byte] {
-	at := seal.Result(a.CommandKey)
+	at := seal.Result(a.id)
 	r := taskqueue.Report[[]byte]{Lease: a.lease, Outcome: taskqueue.Outcome(rep.Outcome)}
 	if len(rep.Payload) > 0 {
 		r.Val = a.sealer.Seal(rep.Payload, at)

@@ -123,6 +123,7 @@ func NewFastQueue(node *nodeapi.Node, name string, l Limits, refuse bool, grace 
 	stateOf(f).KeepAll(nil)
 	stateOf(f).UseDeployRules()
 	stateOf(f).SetKeyOrder(true)
+	stateOf(f).SetIDRules(taskqueue.IDRules{Strict: true})
 	f.crew.addQueue(f)
 
 	if node.Links != nil {
@@ -263,11 +264,11 @@ func (f *FastQueue) markAccepted(j *Job) {
 }
 
 // attachToExisting makes j a second handle of the task that has its ID. It returns an error if
-// that task is of another action.
+// that task is other work.
 func (f *FastQueue) attachToExisting(j *Job) error {
 	t := stateOf(f).Find(j.id)
-	if t == nil || t.Kind() != j.spec.Kind {
-		return fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, j.id)
+	if t == nil || t.Identity().Excludes(j.spec.Identity()) {
+		return fault.TaskConflict(j.id)
 	}
 
 	if t.Value() != j {

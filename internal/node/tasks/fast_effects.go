@@ -92,7 +92,7 @@ func (f *FastQueue) startAttempt(s machine.Session, j *Job, l taskqueue.Lease) {
 	}
 	a.Kind, a.Number, a.Timeout, a.From = j.spec.Kind, uint32(j.task.Attempts)+1, j.spec.Timeout, f.node.Name
 	a.Reporter, a.name, a.epoch, a.job = w, taskName{f.origin, l.Number}, l.Epoch, j
-	a.CommandKey, a.depth = j.id, j.task.Depth()
+	a.CommandKey, a.depth = j.idempotencyKey(), j.task.Depth()
 	j.local = a
 
 	if !w.local.Enqueue(a) { // the worker is closed; its new offer is yet to come

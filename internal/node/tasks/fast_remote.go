@@ -222,7 +222,7 @@ func (a *remoteAttempt) start(input []byte) {
 		w.kinds[j.spec.Kind] = kind
 	}
 
-	c := wire.Command{Kind: kind, Key: j.id, Attempt: uint32(j.task.Attempts) + 1, Run: j.spec.Timeout, Input: input, Trace: j.traceContext(), Resumed: j.lastValue()}
+	c := wire.Command{Kind: kind, Key: j.idempotencyKey(), Attempt: uint32(j.task.Attempts) + 1, Run: j.spec.Timeout, Input: input, Trace: j.traceContext(), Resumed: j.lastValue()}
 	c.Ticket = wire.NewTicket("", j.spec.Key)
 	var err error
 	if a.ref, err = f.node.Links.Start(w.remote.id, &c, 0, a); err == nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/runner"
@@ -128,6 +129,14 @@ func (j *Job) Title() string {
 		return j.Label()
 	}
 	return "task " + j.ID() + " of " + j.spec.Kind
+}
+
+// idempotencyKey returns the key of a task in a FastQueue, or "" if the task has no ID.
+func (j *Job) idempotencyKey() string {
+	if j.spec.Sums == "" {
+		return j.id
+	}
+	return j.id + ids.Mark(j.spec.Sums.First())
 }
 
 // SetID gives an ID to a task that has none. A queue may call it before the job is shared.

@@ -52,6 +52,9 @@ func Note(node *nodeapi.Node, q Queue, executor string, j *Job) (*txwork.Work, e
 	if s.NotBefore != 0 {
 		s.NotBefore++ // the ledger's time is rounded down
 	}
+	if s.Sums != "" {
+		op.Key = taskqueue.AppendSums(nil, s.Sums)
+	}
 	op.Val = taskqueue.AppendSpec(nil, &s, nil, in)
 	return txwork.New(executor, op)
 }

@@ -42,15 +42,15 @@ func (a *durableAttempt) open(in []byte, own *seal.Key) (err error) {
 	}
 
 	if sealed.Is(a.resumed) {
-		resumed, err := node.Keys.Open([]byte(a.resumed), seal.Status(a.CommandKey))
+		resumed, err := node.Keys.Open([]byte(a.resumed), seal.Status(a.id))
 		if err != nil {
-			return fmt.Errorf("the progress of task %s: %w", a.CommandKey, err)
+			return fmt.Errorf("the progress of task %s: %w", a.id, err)
 		}
 		a.resumed = string(resumed)
 	}
 
 	if a.Input, err = node.Keys.Open(in, seal.Input(a.Kind)); err != nil {
-		return fmt.Errorf("the input of task %s: %w", a.CommandKey, err)
+		return fmt.Errorf("the input of task %s: %w", a.id, err)
 	}
 	return nil
 }

@@ -58,6 +58,7 @@ var (
 	ErrFull     = txwork.ErrFull
 	ErrShutdown = errors.New("executor: it was shut down and takes no more tasks")
 	ErrNoTask   = errors.New("executor: no such task, or its result is not kept any more (see Retain)")
+	ErrNoBatch  = errors.New("executor: no task was submitted with this batch, or it is not kept any more (see Retain)")
 	ErrParked   = errors.New("executor: the task is parked: it waits for a person, who may retry or cancel it")
 )
 

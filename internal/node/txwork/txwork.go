@@ -83,6 +83,9 @@ func New(executor string, op proto.Op) (*Work, error) {
 	if err != nil || count != 1 || op.Verb != proto.VerbTaskSubmit {
 		return nil, errMalformed
 	}
+	if !w.IsRun() {
+		w.Spec.Sums, _ = taskqueue.CutSums(op.Key)
+	}
 	if err := w.Spec.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", fault.ErrInvalid, w, err)
 	}
@@ -122,7 +125,7 @@ func (w *Work) ConflictError() error {
 	if w.IsRun() {
 		return fault.Conflict(w.Spec.ID)
 	}
-	return fmt.Errorf("%w: a task with the ID %q is there, of another action: give another ID", fault.ErrConflict, w.Spec.ID)
+	return fault.TaskConflict(w.Spec.ID)
 }
 
 // SpecAfter returns the spec of work that was noted age ago. Its delay and its deadline count from then.

@@ -1,0 +1,31 @@
+package ids
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"strings"
+)
+
+// An ID that a user has chosen becomes free again, and may then stand for other work. So idempotency keys have a mark
+// beside the ID, which is a checksum of the input.
+
+// markSize is the length of a mark: a tilde and 16 hexadecimal digits.
+const markSize = 17
+
+// Mark returns the mark for a checksum, or "" for 0.
+func Mark(sum uint64) string {
+	if sum == 0 {
+		return ""
+	}
+	var bytes [8]byte
+	return string(hex.AppendEncode(append(make([]byte, 0, markSize), '~'), binary.BigEndian.AppendUint64(bytes[:0], sum)))
+}
+
+// Unmarked returns a text without the mark at its end, if it has one.
+func Unmarked(text string) string {
+	at := len(text) - markSize
+	if at <= 0 || text[at] != '~' || strings.Trim(text[at+1:], "0123456789abcdef") != "" {
+		return text
+	}
+	return text[:at]
+}
