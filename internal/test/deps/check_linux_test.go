@@ -216,7 +216,12 @@ func TestCheck_EndsInTimeOnANewMachine(t *testing.T) {
 	}
 
 	c.env = nil
-	c.expectDue("with time", slices.DeleteFunc(slices.Clone(c.steps), func(step string) bool { return step == "darwin" || step == "vuln" })...)
+	ran, output := c.check("")
+	for _, step := range c.steps {
+		if step != "darwin" && step != "vuln" && !slices.Contains(ran, step) {
+			t.Errorf("with time, the step %s does not run:\n%s", step, output)
+		}
+	}
 }
 
 func TestCheck_RepeatsAnIncompleteStep(t *testing.T) {
