@@ -41,6 +41,7 @@ func (n *Node) initDurableRuns() {
 	n.host.StartChild, n.host.ClaimOutcome, n.host.InCluster = n.startChild, n.durableRuns.ClaimOutcome, !n.api.Ledger.Alone()
 	n.host.LacksKey, n.host.RetryMisfitsWhen = n.lacksKey, n.durableRuns.RetryMisfitsWhen
 	n.host.Pauses, n.api.IsDurable = n.durableRuns.PauseSet, n.isDurable
+	n.host.InspectRun = n.durableRuns.InspectRun
 	n.initLimits()
 	n.runs.Outcomes.SetDepositor(n.durableRuns)
 	n.runs.Audit = func(audit func(context.Context, runs.FindFunc)) {

@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs"
 )
 
 // Errors that the methods of this package wrap. Test for them with [errors.Is], which also finds
@@ -162,7 +163,7 @@ type PlanError struct {
 	Plan       string // the name of the plan
 	Step       string // the first step that failed; empty if the plan was cancelled first
 	Err        error  // the cause
-	RolledBack bool   // every step that had to be undone was undone
+	RolledBack bool   // every step of this plan that had to be undone was undone
 	Rollback   bool   // the plan has Rollback set
 }
 
@@ -171,7 +172,7 @@ func (e *PlanError) Error() string {
 	what := ""
 	switch {
 	case e.RolledBack:
-		what = " (rolled back)"
+		what = runs.RolledBackNote
 	case e.Rollback:
 		what = " (not all of it was undone)"
 	}

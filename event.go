@@ -71,9 +71,16 @@ type Event[In, Out any] struct {
 
 	// Rollback makes a durable run undo itself when On returns an error, as after a cancellation or its Timeout.
 	// Its finished plans with [Plan.Rollback], and so the steps of [Action.Run], are then undone, the last one first,
-	// back to the last [Step.Pivot] that is OK. The run ends after that. False means that a finished plan stays done,
-	// unless a parent undoes the run.
+	// back to the last [Step.Pivot] that is OK. The run ends after that.
 	Rollback bool
+
+	// KeepEffects lets a run fail, time out or be cancelled although it leaves steps whose Undo was never called. With
+	// Rollback, these are the steps of plans without [Plan.Rollback].
+	//
+	// False means that such a durable run is parked, until an operator rolls it back or keeps its effects. That does not
+	// apply to the steps up to a pivot that is OK, to earlier rounds, or to a child that its parent undoes. A run that is
+	// not durable cannot be parked, and logs an error. The error of a run always names the steps that were not undone.
+	KeepEffects bool
 }
 
 // Kind returns e.Name. It implements [Handler].
@@ -204,6 +211,9 @@ func (e *Event[In, Out]) executeRun(ctx context.Context, r *Run, input []byte, d
 
 	if e.Rollback {
 		r.inner.RollBackOnFailure()
+	}
+	if e.KeepEffects {
+		r.inner.KeepEffectsOnFailure()
 	}
 	out, err := e.callHandler(ctx, r, in)
 	if err == nil {

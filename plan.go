@@ -159,7 +159,7 @@ func (a *Action[In, Out]) newStep(p *Plan, on Target, after []Dep) *Step[Out] {
 // rolls the event's run back, even if that run has finished.
 //
 // The run of a durable event is a child, which the hub keeps as long as its parent. Any other run is
-// only in the memory of its node, and is not undone after that node has restarted.
+// only in the memory of its node. If that node has stopped, the undo of the step is stuck.
 func (e *Event[In, Out]) Step(p *Plan, on Target, in In, after ...Dep) *Step[Out] {
 	s := e.newStep(p, on, after)
 	s.inner.Compare = codec.Comparer[In]{}

@@ -11,8 +11,8 @@ import "context"
 // Run may return just before the result is stored, so that the next step shares its ledger round. Whatever the handler
 // does through r, or through DistGear with ctx, takes effect only after that.
 //
-// A later failure of the run undoes the step only if the event has [Event.Rollback]. Without that, an action that has
-// no Undo and fails dirty does not count as rolled back.
+// A later failure of the run undoes the step only if the event has [Event.Rollback]; see also [Event.KeepEffects].
+// Without Rollback, an action that has no Undo and fails dirty does not count as rolled back.
 func (a *Action[In, Out]) Run(ctx context.Context, r *Run, on Target, in In) (Out, error) {
 	p := Plan{Rollback: true}
 	return a.Step(&p, on, in).resultAfter(ctx, r)

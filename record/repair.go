@@ -12,7 +12,8 @@ type Repair struct {
 	All   bool
 
 	// Reason goes into the journal of each run. A run is not repaired twice for the same reason, so a
-	// repair that was interrupted can be repeated. Only a dry run, and a retry or cancellation by IDs, need none.
+	// repair that was interrupted can be repeated. A dry run needs none. A repair by IDs needs one only to
+	// resolve, terminate or delete.
 	Reason string
 
 	// How is the decision of RepairResolve. Step limits it to the stuck steps of that name; empty means all.
@@ -39,6 +40,10 @@ const (
 	RepairTerminate RepairAction = "terminate" // as TerminateRun
 	RepairResolve   RepairAction = "resolve"   // as ResolveUndo, for each stuck step
 	RepairDelete    RepairAction = "delete"    // an ended run is forgotten with its children, and erased from the hubs' files
+
+	// These two end a failed run that is parked because it has steps whose Undo was never called.
+	RepairRollback RepairAction = "rollback" // those steps are undone first, the last one first
+	RepairKeep     RepairAction = "keep"     // they stay done
 )
 
 // Repaired is the result of a [Repair] for one run. Repairs of tasks and purges of queues report in the same form.

@@ -172,7 +172,7 @@ func (h *Health) checkDurableRuns(e *tasks.ExecutorInfo) {
 	if e.Parked > 0 {
 		h.addFinding("parked", fmt.Sprintf("durable runs wait for an operator: %d are parked", e.Parked),
 			"`distgear runs list --state parked` lists them, `distgear runs show ID` shows why; then `distgear runs adopt ID` resumes one, "+
-				"or `distgear runs cancel ID` ends it")
+				"or `distgear runs cancel ID` ends it; one that has failed ends with `distgear runs rollback ID` or `distgear runs keep ID`")
 	}
 }
 

@@ -97,6 +97,7 @@ type Mark struct {
 
 	misfit bool // see Misfit
 	ran    bool // see Ran
+	dirty  bool // see Dirty
 }
 
 // Marked returns err, which must not be nil, wrapped in m.
@@ -110,6 +111,9 @@ func Clean(err error) error { return Marked(err, Mark{Clean: true}) }
 
 // Ran marks err as that of a handler that has run, even if it wraps the error of a command that has not.
 func Ran(err error) error { return Marked(err, Mark{ran: true}) }
+
+// Dirty marks err as a failure that has left effects, whatever the errors that it wraps say.
+func Dirty(err error) error { return Marked(err, Mark{dirty: true}) }
 
 // CleanPermanent marks err as a failure that changed nothing and is not to be retried.
 func CleanPermanent(err error) error { return Marked(err, Mark{Clean: true, Permanent: true}) }
@@ -183,12 +187,14 @@ func Report(err error) wire.Report {
 	w := &wire.Error{Message: Clip(err.Error())}
 	r := wire.Report{Outcome: wire.Dirty, Over: true, Error: w}
 
-	ran := false
+	ran, dirty := false, false
 	leavesLeft, valuesLeft := 16, 4 // callers do not test for the leaves of a larger tree
 	walk(err, func(e error) bool {
 		switch e := e.(type) { //nolint:errorlint // walk takes the tree apart
 		case *Mark:
 			switch {
+			case e.dirty || dirty:
+				dirty = true
 			case e.ran:
 				ran = true
 			case e.NeverRan && ran: // it is about a command that the handler has sent
@@ -265,11 +271,13 @@ func walk(err error, visit func(error) bool, leaf func(error)) {
 	}
 }
 
-// IsClean reports whether any error in the tree of err is marked as clean.
+// IsClean reports whether any error in the tree of err is marked as clean, and no earlier one as dirty.
 func IsClean(err error) (clean bool) {
+	dirty := false
 	walk(err, func(e error) bool {
 		m, ok := e.(*Mark) //nolint:errorlint // walk takes the tree apart
-		clean = clean || ok && m.Clean
+		dirty = dirty || ok && m.dirty
+		clean = clean || ok && m.Clean && !dirty
 		return !clean
 	}, func(error) {})
 	return clean

@@ -559,10 +559,6 @@ func (r *Run) unwindAll() {
 // journal.Record. unwindPlan is called with mu held, and unlocks it while it waits.
 func (r *Run) unwindPlan(d *drive, wholeRun bool) bool {
 	ds := r.durable
-	if !d.plan.Rollback {
-		return false
-	}
-
 	d.now, d.unwound = time.Now(), true
 	if was := d.machine.Phase(); was == plan.Settled {
 		if d.effects = d.machine.Unwind(d.effects); d.machine.Phase() != was || len(d.effects) > 0 {
@@ -609,11 +605,13 @@ func (r *Run) endDurable(e *runEnd) error {
 		r.unwindAll()
 	} else {
 		r.rollBackIfFailed(e)
+		r.parkIfEffectsStand(e)
 	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ds.stopErr == nil {
+		r.describeEffects(e)
 		ds.appendEnd(e)
 	}
 	if err := ds.awaitStored(); err != nil {
@@ -646,7 +644,7 @@ func (r *Run) undoUnclaimedPlans(e *runEnd) {
 		}
 
 		if d.machine.Phase() == plan.Settled {
-			if int(d.durable.number) > r.lastPivot() {
+			if d.plan.Rollback && int(d.durable.number) > r.lastPivot() {
 				r.unwindPlan(d, false)
 			}
 			continue

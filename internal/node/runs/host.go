@@ -88,6 +88,10 @@ type Host struct {
 	// child goes on and r may get no report. If StartChild is nil, such commands are sent like all others.
 	StartChild func(c *wire.Command, r ChildReceiver) (sent SentCommand, detach func())
 
+	// InspectRun is durable.Client.InspectRun, and NestedHasUndo is Registry.nestedHasUndo. Both may be nil.
+	InspectRun    func(id string) (runlog.View, error)
+	NestedHasUndo func(key string) bool
+
 	// IsLimited reports whether an action has limits, and AskForTicket is limits.Client.Ask. Both may be nil.
 	IsLimited    func(kind string) bool
 	AskForTicket func(t runlog.Ticket, ended func()) *limits.Wait

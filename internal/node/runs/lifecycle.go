@@ -74,7 +74,10 @@ func (r *Run) End(out []byte, err error) EndResult {
 		e.outcome = fault.Report(err).Outcome
 	}
 
-	if r.durable != nil {
+	if r.durable == nil {
+		r.describeEffects(e)
+		err = e.err
+	} else {
 		r.mu.Unlock()
 		if err := r.endDurable(e); err != nil {
 			return EndResult{Err: err, Elsewhere: true}

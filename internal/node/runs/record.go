@@ -210,10 +210,19 @@ func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.Hist
 		cancelled: past.Stopped,
 		durable:   &durableState{past: past},
 	}
+	if err := r.replayJournal(plans); err != nil {
+		return rec, err
+	}
+	return r.recordLocked(true), nil
+}
+
+// replayJournal gives a run that this node does not own the plans and the end that its journal has.
+func (r *Run) replayJournal(plans []*Plan) error {
 	r.durable.run = r
+	past := r.durable.past
 
 	for i, x := range past.Plans {
-		d := newDrive(r, h, plans[i])
+		d := newDrive(r, r.host, plans[i])
 		d.durable = &durablePlan{number: uint32(i)}
 		r.plans = append(r.plans, runPlan{plan: d.plan, drive: d})
 
@@ -221,7 +230,7 @@ func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.Hist
 		for k := range x.Records {
 			d.now = time.Unix(0, x.Records[k].At)
 			if err := d.replayRecord(&x.Records[k].Record); err != nil {
-				return rec, err
+				return err
 			}
 			d.applyEffects()
 		}
@@ -229,7 +238,7 @@ func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.Hist
 	}
 
 	r.end = endFromJournal(past)
-	return r.recordLocked(true), nil
+	return nil
 }
 
 // endFromJournal returns the journaled end of a run, or nil if the run has not ended.

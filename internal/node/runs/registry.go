@@ -62,13 +62,13 @@ type finishedRun struct {
 	size int
 }
 
-// NewRegistry returns an empty registry and sets h.ForgetOutcomes to the registry's method.
+// NewRegistry returns an empty registry and sets the functions of h that are the registry's methods.
 func NewRegistry(h *Host) *Registry {
 	g := &Registry{
 		host: h, idPrefix: strconv.FormatUint(uint64(h.Here.Life), 36) + "-",
 		runs: map[record.RunID]*Run{}, reserved: map[record.RunID]*Reservation{}, nested: map[string]*Run{},
 	}
-	h.ForgetOutcomes = g.ForgetOutcomes
+	h.ForgetOutcomes, h.NestedHasUndo = g.ForgetOutcomes, g.nestedHasUndo
 	return g
 }
 

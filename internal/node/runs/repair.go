@@ -75,8 +75,11 @@ func checkRepair(r *record.Repair) error {
 	}
 
 	resolves := r.Action == record.RepairResolve
-	add(!slices.Contains([]record.RepairAction{record.RepairRetry, record.RepairCancel, record.RepairTerminate, record.RepairResolve, record.RepairDelete}, r.Action),
-		"field Action is not retry, cancel, terminate, resolve or delete")
+	actions := []record.RepairAction{
+		record.RepairRetry, record.RepairCancel, record.RepairTerminate, record.RepairResolve, record.RepairDelete,
+		record.RepairRollback, record.RepairKeep,
+	}
+	add(!slices.Contains(actions, r.Action), fmt.Sprintf("field Action is not one of %v", actions))
 	faults = append(faults, repair.CheckSelection("run", "Query", !r.Query.IsZero(), r.IDs, r.All))
 	add(r.Reason == "" && !r.DryRun && (len(r.IDs) == 0 || resolves || r.Action == record.RepairTerminate || r.Action == record.RepairDelete), "field Reason is empty")
 	add(resolves && r.How != record.Retry && r.How != record.Skip && r.How != record.MarkDone, "field How is not retry, skip or done")
@@ -175,6 +178,8 @@ func (r *runRepair) repairRun(ctx context.Context, id record.RunID) (*foundRun, 
 		err = r.resolve(ctx, run, r.How)
 	case record.RepairCancel, record.RepairTerminate:
 		err = r.end(ctx, run)
+	case record.RepairRollback, record.RepairKeep:
+		err = r.chooseEnding(ctx, run)
 	case record.RepairDelete: // see deletion
 	}
 	if errors.Is(err, durable.ErrChanged) {

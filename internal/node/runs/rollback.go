@@ -28,20 +28,22 @@ func (r *Run) RollBackOnFailure() {
 	}
 }
 
-// hasJournaledRollback reports whether an earlier owner has begun to roll the run back.
+// hasJournaledRollback reports whether an earlier owner has begun to roll the run back, or an operator has asked for that.
 func (ds *durableState) hasJournaledRollback() bool {
-	return slices.ContainsFunc(ds.past.Plans, func(p *journal.PlanHistory) bool {
+	return ds.operatorChoice() == journal.RollbackSignal || slices.ContainsFunc(ds.past.Plans, func(p *journal.PlanHistory) bool {
 		return slices.ContainsFunc(p.Records, func(r journal.TimedRecord) bool { return r.Kind == journal.Unwound && (r.WholeRun || ds.rollsBack) })
 	})
 }
 
 // rollBackIfFailed undoes the plans with Rollback of a run that ends with an error, the last one first, back to
-// the last pivot that is OK. It does nothing unless the event asks for that, or the rollback has begun.
+// the last pivot that is OK. It does nothing unless the event asks for that, or the rollback has begun. An
+// operator's rollback also undoes the other plans.
 func (r *Run) rollBackIfFailed(e *runEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ds := r.durable
-	if (e.err == nil || !ds.rollsBack) && !ds.rollbackBegun {
+	byOperator := ds.operatorChoice() == journal.RollbackSignal
+	if (e.err == nil || !ds.rollsBack && !byOperator) && !ds.rollbackBegun {
 		return
 	}
 
@@ -57,7 +59,9 @@ func (r *Run) rollBackIfFailed(e *runEnd) {
 		if ds.stopErr != nil || x.drive.machine.Pivoted() {
 			break
 		}
-		r.unwindPlan(x.drive, true) // as within a plan, an undo that an operator skips does not hold up the others
+		if x.plan.Rollback || byOperator {
+			r.unwindPlan(x.drive, true) // as within a plan, an undo that an operator skips does not hold up the others
+		}
 	}
 
 	if r.leavesNoEffects() {

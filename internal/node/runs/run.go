@@ -53,6 +53,7 @@ type Run struct {
 	nested         bool          // the run is a step of another run's plan
 	cancelled      bool
 	hasBranches    bool // First was called
+	keepsEffects   bool // see KeepEffectsOnFailure
 }
 
 // runPlan is a plan that a run has begun.
@@ -282,7 +283,7 @@ func (r *Run) Unwind(ctx context.Context) error {
 			return fmt.Errorf("plan %s of run %s is not all undone", d.plan.Name, r.id)
 		}
 	}
-	return nil
+	return r.checkNothingStands()
 }
 
 // CommandKey returns the key of the command that began the run.

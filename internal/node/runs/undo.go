@@ -50,6 +50,14 @@ func (d *drive) dispatchUndo(i int) {
 		d.retryUndoPlacement(i, err, true)
 		return
 	}
+	if s.Event && !s.Durable && at.Life != t.at.Life {
+		// The new node would find no such run, and report that nothing is left to undo.
+		err := fmt.Errorf("%w: its run was only in the memory of %s, which has stopped since: undo its steps by hand, and add `Durable: true` to the event %s",
+			fault.ErrInvalid, t.at.Node, s.Kind)
+		d.journalNotSent(i, true, err)
+		d.handleUndoFailure(i, err, nil)
+		return
+	}
 	at, found := d.avoidMisfits(i, true, at)
 	if !found || !d.takeLeave(i, true) {
 		return

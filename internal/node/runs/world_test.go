@@ -287,6 +287,7 @@ func (o *owner) handle(l *journal.Lease) {
 	}
 	out, err := o.w.handler(ctx, o.run, o.host)
 	o.w.say("%s: handler: %s, %v", o.at.Node, out, err)
+	o.run.KeepEffectsOnFailure() // the stories judge single plans
 	out, err = o.reg.End(o.run, out, err)
 	o.w.say("%s: end: %s, %v", o.at.Node, out, err)
 	if errors.Is(err, fault.ErrSuspended) {

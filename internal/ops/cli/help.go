@@ -485,7 +485,15 @@ With --watch, the newest comes last, followed by a line whenever a run begins, c
 	},
 	"runs cancel": {
 		short: "Cancel runs and undo their plans with rollback",
-		long:  `Cancels the runs with the given IDs, or all that match the filters, as for "runs retry", and undoes their plans with rollback. Finished plans are undone only if the event has Rollback.`,
+		long:  `Cancels the runs with the given IDs, or all that match the filters, as for "runs retry", and undoes their plans with rollback. Finished plans are undone only if the event has Rollback. A run that would leave a step whose Undo was never called is parked, unless its event has KeepEffects; "runs rollback" or "runs keep" then ends it.`,
+	},
+	"runs rollback": {
+		short: "Undo the steps of failed runs that are parked, and end them",
+		long:  `A failed run is parked if it leaves a step whose Undo was never called, and its event has not chosen what to do. This command undoes its plans, the last one first and back to a pivot. The run then ends with its error. It selects runs as "runs retry" does, and needs a node that handles the event.`,
+	},
+	"runs keep": {
+		short: "End failed runs that are parked, and leave their steps done",
+		long:  `Ends the same runs as "runs rollback", but undoes nothing. A run ends with its error, and "runs retry" can resume it later.`,
 	},
 	"runs retry": {
 		short: "Resume parked, stuck and failed runs",

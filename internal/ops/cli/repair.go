@@ -59,6 +59,14 @@ func (a *app) runsCancelCmd() *cobra.Command {
 	return a.repairCmd("cancel [ID...]", record.RepairCancel, &repairRequest{})
 }
 
+func (a *app) runsRollbackCmd() *cobra.Command {
+	return a.repairCmd("rollback [ID...]", record.RepairRollback, &repairRequest{})
+}
+
+func (a *app) runsKeepCmd() *cobra.Command {
+	return a.repairCmd("keep [ID...]", record.RepairKeep, &repairRequest{})
+}
+
 func (a *app) runsTerminateCmd() *cobra.Command {
 	return a.repairCmd("terminate [ID...] --reason WHY", record.RepairTerminate, &repairRequest{})
 }

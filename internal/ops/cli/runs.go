@@ -25,7 +25,8 @@ func (a *app) runsCmd() *cobra.Command {
 		Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return a.listRuns(c.Context(), url.Values{}) },
 	}
 	c.AddCommand(a.runsListCmd(), a.runsShowCmd(), a.runsWatchCmd(), a.runsCancelCmd(), a.runsUndoCmd(),
-		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd(), a.runsRetryCmd(), a.runsResolveCmd(), a.runsDeleteCmd())
+		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd(), a.runsRetryCmd(), a.runsResolveCmd(), a.runsDeleteCmd(),
+		a.runsRollbackCmd(), a.runsKeepCmd())
 	return c
 }
 

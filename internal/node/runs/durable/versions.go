@@ -145,7 +145,12 @@ func (c *Client) retryParked() {
 type retryParkedTask Client
 
 // Run implements runner.Task.
-func (r *retryParkedTask) Run() { (*Client)(r).retryParkedFor(journal.NeedsOtherVersion) }
+func (r *retryParkedTask) Run() {
+	(*Client)(r).retryParkedFor(func(reason string) bool {
+		// This version may also have chosen what becomes of the steps of a failed run.
+		return journal.NeedsOtherVersion(reason) || strings.HasPrefix(reason, journal.EffectsStand)
+	})
+}
 
 // retryParkedFor retries the parked runs of this node's events whose reason matches. After an error it gives up.
 func (c *Client) retryParkedFor(matches func(reason string) bool) {

@@ -33,7 +33,7 @@ func newOrder(on func(ctx context.Context, o *order, r *distgear.Run, in int) (i
 		Undo: func(context.Context, distgear.Did[int, int]) error { o.paid.Add(-1); return nil }}
 	o.ship = &distgear.Action[int, int]{Name: "ship", Do: func(_ context.Context, in int) (int, error) { o.shipped.Add(1); return in * 10, nil },
 		Undo: func(context.Context, distgear.Did[int, int]) error { o.shipped.Add(-1); return nil }}
-	o.event = &distgear.Event[int, int]{Name: "order", Durable: true,
+	o.event = &distgear.Event[int, int]{Name: "order", Durable: true, KeepEffects: true,
 		On: func(ctx context.Context, r *distgear.Run, in int) (int, error) { return on(ctx, o, r, in) }}
 	return o
 }

@@ -268,7 +268,7 @@ func awaitTask[Out any](ctx context.Context, ex *executor.Executor, f *executor.
 
 func retypeEvent[In variant[In], Out variant[Out]](like *distgear.Event[value, value]) event {
 	e := &distgear.Event[In, Out]{
-		Name: like.Name, Formerly: like.Formerly, Durable: true,
+		Name: like.Name, Formerly: like.Formerly, Durable: true, KeepEffects: true,
 		Version: like.Version, Rollback: like.Rollback, Timeout: like.Timeout, Limits: like.Limits,
 		On: func(ctx context.Context, r *distgear.Run, in In) (Out, error) {
 			out, err := like.On(ctx, r, in.value())

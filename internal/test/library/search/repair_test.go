@@ -80,7 +80,7 @@ func TestRetryKeepsWhatIsDoneAndRenewsTheKeysOfWhatWasUndone(t *testing.T) {
 		ctx, w := t.Context(), &world{}
 		book, charge, mail, ship := w.action("book", true), w.action("charge", true), w.action("mail", false), w.action("ship", false)
 		mail.Idempotent = true
-		order := &event{Name: "order", Durable: true, Timeout: 10 * time.Second, On: func(ctx context.Context, r *run, in int) (int, error) {
+		order := &event{Name: "order", Durable: true, KeepEffects: true, Timeout: 10 * time.Second, On: func(ctx context.Context, r *run, in int) (int, error) {
 			if err := chain(ctx, r, "a", true, book); err != nil {
 				return 0, err
 			}

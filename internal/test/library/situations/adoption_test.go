@@ -93,7 +93,7 @@ func newDeploy(t *testing.T, start testcluster.Starter, script string) *deploy {
 		return "", errGivenUp
 	}
 
-	d.event = &distgear.Event[string, string]{Name: "changing", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
+	d.event = &distgear.Event[string, string]{Name: "changing", Durable: true, KeepEffects: true, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
 		var results []string
 		for word := range strings.FieldsSeq(fmt.Sprint(d.script.Load())) {
 			verb, in, _ := strings.Cut(word, ":")

@@ -94,7 +94,7 @@ func TestTimerBesideAStep_InALoop(t *testing.T) {
 			}
 			return dish, nil
 		}}
-		e := &distgear.Event[string, string]{Name: "menu", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		e := &distgear.Event[string, string]{Name: "menu", Durable: true, KeepEffects: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 			for _, dish := range []string{"salad", "stew", "fruit"} {
 				stop := startTimer(ctx, r, 20*time.Minute, apologise, dish)
 				_, err := cook.Run(ctx, r, distgear.Any(), dish)

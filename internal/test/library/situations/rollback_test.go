@@ -61,7 +61,7 @@ func TestRollback_AfterTimeoutAndOnlyIfAsked(t *testing.T) {
 		var w world
 		a := w.action("a")
 		e := saga(giveUp, a)
-		e.Timeout, e.Rollback = time.Minute, rollback
+		e.Timeout, e.Rollback, e.KeepEffects = time.Minute, rollback, !rollback
 
 		inBubble(t, func(t *testing.T, n *distgear.Node) {
 			if _, err := must.Raise(t, n, e, "x").Wait(t.Context()); !errors.Is(err, distgear.ErrTimeout) {
