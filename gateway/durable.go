@@ -118,8 +118,8 @@ func (h *handler) approveRun(w http.ResponseWriter, r *http.Request) {
 	var name string
 	var a record.Approval
 	var approved *bool
-	p := h.readArguments(w, r, `{"name": NAME, "approved": BOOLEAN, "by": WHO, "reason": WHY}`,
-		map[string]any{"name": &name, "approved": &approved, "by": &a.By, "reason": &a.Reason})
+	p := h.readArguments(w, r, `{"name": NAME, "approved": BOOLEAN, "by": WHO, "reason": WHY, "request": NUMBER}`,
+		map[string]any{"name": &name, "request": &a.Request, "approved": &approved, "by": &a.By, "reason": &a.Reason})
 	switch {
 	case p != nil:
 	case name == "":

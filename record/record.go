@@ -58,7 +58,8 @@ type Run struct {
 	// Labels are the run's labels by their names; see distgear.Label.
 	Labels map[string]string `json:"labels,omitempty"`
 
-	// Waits lists the signals that the run waits for. An approval appears as "approve NAME".
+	// Waits lists the signals that the run waits for. An approval appears as "approve NAME", and from the second
+	// request under that name on as "approve NAME (request 2)".
 	Waits []string `json:"waits,omitempty"`
 
 	// Needs lists the actions for which the run waits because no node handles them, each with the labels
@@ -182,6 +183,9 @@ type Attempt struct {
 
 // An Approval is a decision that a durable run waits for in distgear.Run.Approve.
 type Approval struct {
+	// Request says which request under a name is decided, counted from 1 through all rounds of the run. Zero means the first.
+	Request int `json:"request,omitempty"`
+
 	Approved bool   `json:"approved"`
 	By       string `json:"by,omitempty"`
 	Reason   string `json:"reason,omitempty"`

@@ -9,8 +9,8 @@ import (
 
 // draftedSignals are the signals that earlier steps of a transaction send to one run.
 type draftedSignals struct {
-	names map[string]string // by ID
-	bytes int               // with their raises
+	byID  map[string]runlog.Message
+	bytes int // with their raises
 }
 
 // checkSignalStep is the end of checkExecutorStep for a raise with a signal. Several of them may name one run, with
@@ -21,6 +21,7 @@ func (x *executor) checkSignalStep(c *work.Call, d *draft, run draftedTask, rais
 	if !ok || m.ID == "" {
 		return proto.Malformed
 	}
+	m.Sums = raise.SignalSums
 	if earlier, repeated := d.tasks[run]; repeated && (earlier.Kind != raise.Kind || earlier.Debounced) {
 		return proto.Conflicting
 	}
@@ -37,15 +38,15 @@ func (x *executor) checkSignalStep(c *work.Call, d *draft, run draftedTask, rais
 		d.signals = map[draftedTask]*draftedSignals{}
 	}
 	if d.signals[run] == nil {
-		d.signals[run] = &draftedSignals{names: map[string]string{}}
+		d.signals[run] = &draftedSignals{byID: map[string]runlog.Message{}}
 	}
 	d.tasks[run] = raise
 
 	drafted := d.signals[run]
-	if name, repeated := drafted.names[m.ID]; repeated || known {
-		return unless(known || name == m.Name, proto.Conflicting)
+	if first, repeated := drafted.byID[m.ID]; repeated || known {
+		return unless(known || first.Name == m.Name && !first.Sums.Contradict(m.Sums), proto.Conflicting)
 	}
-	drafted.names[m.ID] = m.Name
+	drafted.byID[m.ID] = m
 	drafted.bytes += len(m.Name) + sealed.PlainSize(m.Value) + raise.RaiseBytes
-	return unless(open.HasRoomForSignals(len(drafted.names), drafted.bytes), proto.NoRoom)
+	return unless(open.HasRoomForSignals(len(drafted.byID), drafted.bytes), proto.NoRoom)
 }

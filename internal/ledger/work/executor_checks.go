@@ -43,6 +43,7 @@ type Identity struct {
 
 	// Of a raise with a signal: see CheckSignal.
 	Signal     string
+	SignalSums taskqueue.Sums
 	RaiseBytes int
 }
 
@@ -77,6 +78,9 @@ func (x *Executor) CheckSubmission(c *Call, earlier int) (id string, identity Id
 		if x.raising.Signal != "" {
 			raise := x.submittedRaise(c, &it)
 			identity.Signal, identity.RaiseBytes = x.raising.Signal, raise.Size()
+			if c.Strict {
+				identity.SignalSums = x.raising.SignalSums
+			}
 		}
 		if x.raising.Signal == "" || x.find(id) == nil { // without a run, a raise with a signal is like any other
 			if err := x.checkRuns(c); err != nil {

@@ -47,7 +47,7 @@ func (x *Executor) sweepRuns() {
 
 // sendRunFields sends what a lease has no place for to the session that is about to get it.
 func (x *Executor) sendRunFields(c *Call, to machine.Who, t *taskqueue.Task[string], r *runlog.Run) {
-	if extension := r.LeaseExtension(); extension != nil {
+	if extension := x.appendKeySum(r.LeaseExtension(), t, r); extension != nil {
 		c.Ledger.Emit(to, &proto.Output{Code: machine.Message, Aux: proto.AuxRunFields, Num: t.Number, Val: extension})
 	}
 }

@@ -76,6 +76,10 @@ func (x *Executor) beginRuns(c *Call) {
 			r.SetRaisedVersion(c.Op.B)
 		}
 
+		if c.Strict && !t.Generated {
+			r.MarkKeys()
+		}
+
 		x.addChild(t)
 		x.labelNewRun(c, t, r)
 		x.addFirstSignal(c, t, r)

@@ -101,7 +101,7 @@ func (x *Executor) settleEnded(c *Call) bool {
 // raiseOrSignal applies a submission with a signal if the ID is known, and then reports true. Otherwise the run
 // is raised as any other, and beginRuns gives it the signal.
 func (x *Executor) raiseOrSignal(c *Call) (done bool) {
-	m, ok := runlog.ParseMessage([]byte(x.raising.Signal))
+	m, ok := x.raisedSignal(c)
 	it := &x.items[0]
 	if _, isChild := rootOf(it.Spec.ID); !ok || isChild || m.ID == "" || c.Op.A&proto.SubmitForks != 0 {
 		x.invalid(c)
@@ -174,8 +174,8 @@ func (x *Executor) addFirstSignal(c *Call, t *task, r *runlog.Run) {
 		return
 	}
 
-	m, _ := runlog.ParseMessage([]byte(x.raising.Signal)) // raiseOrSignal has checked it
-	s, _, _ := r.Signal(m.Name, m.Value)                  // a new run has room
+	m, _ := x.raisedSignal(c)            // raiseOrSignal has checked it
+	s, _, _ := r.Signal(m.Name, m.Value) // a new run has room
 	x.rememberSignal(c, t, r, &m, s.Number)
 }
 

@@ -19,7 +19,7 @@ import (
 // The IDs of signals and the replies to them are in the executor's table, so a run that goes on for ever does
 // not grow. Each is kept for the Retain of its event, and an ID also while its signal is pending.
 const (
-	keySignalID     = "Zi" // + number of the run + hash of the ID: numbers of the run and the signal, hash of the name
+	keySignalID     = "Zi" // + number of the run + hash of the ID: numbers of the run and the signal, hash of the name, Sums
 	keyReply        = "Zr" // + number of the run + number of the signal: the report
 	keySignalExpiry = "Zx" // + time + one of the keys above: the start of its period and the event, or empty
 	keyReplyCount   = "Zk" // + ID of an encryption key: how many replies need it
@@ -44,7 +44,7 @@ func replyKey(t *task, signal uint64) string {
 func (x *Executor) handleMessage(c *Call) {
 	_, val := SplitOperator(&c.Op)
 	m, ok := runlog.ParseMessage(val)
-	if !ok || !x.keepsRuns() || c.Op.A > proto.SignalStopWaiting || m.ID == "" && m.Signal == 0 && c.Op.A == proto.SignalMessage {
+	if !ok || !x.keepsRuns() || m.Sums != "" && !c.Strict || c.Op.A > proto.SignalStopWaiting || m.ID == "" && m.Signal == 0 && c.Op.A == proto.SignalMessage {
 		x.invalid(c)
 		return
 	}
@@ -106,7 +106,7 @@ func (x *Executor) acceptMessage(c *Call, t *task, m *runlog.Message) (number ui
 }
 
 // findSignal returns the number of the signal that a run has had with the ID of m, or 0 if the ID is new. It
-// returns ErrConflict if that signal had another name, and ErrFull if there is no room for a new ID.
+// returns ErrConflict if that signal had another name or value, and ErrFull if there is no room for a new ID.
 func (x *Executor) findSignal(c *Call, t *task, m *runlog.Message) (number uint64, err error) {
 	var value string
 	known := false
@@ -122,7 +122,7 @@ func (x *Executor) findSignal(c *Call, t *task, m *runlog.Message) (number uint6
 
 	r := binenc.NewReader([]byte(value))
 	_, number = r.Uvarint(), r.Uvarint()
-	if r.Fixed64() != inputSum(m.Name, nil) {
+	if r.Fixed64() != inputSum(m.Name, nil) || taskqueue.Sums(r.Rest()).Contradict(m.Sums) {
 		return 0, taskqueue.ErrConflict
 	}
 	return number, nil
@@ -143,7 +143,7 @@ func (x *Executor) rememberSignal(c *Call, t *task, r *runlog.Run, m *runlog.Mes
 	value = binary.LittleEndian.AppendUint64(value, inputSum(m.Name, nil))
 
 	key := signalIDKey(t, m.ID)
-	x.ensureTable(c).Put(key, string(value))
+	x.ensureTable(c).Put(key, string(value)+string(m.Sums))
 	x.expireLater(t, key)
 	r.OpenReply(number)
 }
@@ -256,6 +256,9 @@ func (x *Executor) applyTalk(c *Call, t *task, r *runlog.Run, e *runlog.Entry, e
 	r.NoteTaken(e.TakenSignals, talk.Received)
 	if talk.StatusNumber != 0 {
 		r.SetStatus(slices.Clone(talk.Status), talk.StatusNumber)
+	}
+	if c.Strict && talk.Requests != "" {
+		r.SetRequests(talk.Requests)
 	}
 	for _, reply := range talk.Replies {
 		if r.CloseReply(reply.Signal) { // otherwise the signal has no ID, or has its reply

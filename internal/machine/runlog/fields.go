@@ -27,6 +27,9 @@ type LeaseFields struct {
 	Round         uint64 // see Run.Round
 	FirstRound    uint64 // see Run.FirstRound
 	StatusNumber  uint64 // see Run.SetStatus
+
+	EarlierRequests Requests // of the rounds before this one
+	KeySum          uint64   // for the idempotency keys of the run's steps; 0: they have none
 }
 
 // SetRaisedVersion records the version of the event that has raised the run.
@@ -104,6 +107,9 @@ func ParseLeaseFields(extension []byte) LeaseFields {
 		Round:         binenc.UintField(extension, tagRound),
 		FirstRound:    ParseFirstRound(extension),
 		StatusNumber:  binenc.UintField(extension, tagStatusNumber),
+
+		EarlierRequests: requestsField(extension, tagEarlierRequests),
+		KeySum:          binenc.UintField(extension, tagKeySum),
 	}
 }
 
@@ -125,6 +131,10 @@ func (r *Run) extension() (b []byte) {
 		b = binenc.AppendField(b, tagAwaitedBy, waiters)
 	}
 
+	if r.marksKeys {
+		b = binenc.AppendUintField(b, tagMarksKeys, 1)
+	}
+
 	var forks []byte
 	for _, id := range r.Forks() {
 		forks = binenc.AppendBytes(forks, id)
@@ -139,6 +149,7 @@ func (r *Run) restoreExtension(extension []byte) {
 	r.restoreTalk(extension)
 	fields := ParseLeaseFields(extension)
 	r.version = uint32(fields.RaisedVersion)
+	r.marksKeys = binenc.UintField(extension, tagMarksKeys) != 0
 	r.SetLabels(fields.Labels)
 	if fields.EpochBase != 0 {
 		r.ensureExtra().epochBase = fields.EpochBase

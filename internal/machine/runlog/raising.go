@@ -1,12 +1,19 @@
 package runlog
 
-import "github.com/distgear/distgear/internal/base/binenc"
+import (
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
 
 // Raising is what a raise says about its run beyond a taskqueue.Spec. The zero value says nothing. Any other
 // needs proto.LevelWorkflows.
 type Raising struct {
 	Labels string // "name=value", sorted by name and joined by newlines
 	Signal string // an encoded Message: the raise signals the run if that is open
+
+	// SignalSums are the Message.Sums of Signal. They are not within it, because a hub of release 0.5.0 would refuse
+	// that, and an outbox cannot ask for the feature level.
+	SignalSums taskqueue.Sums
 
 	Debounce Debounce
 
@@ -30,6 +37,9 @@ func (r *Raising) Extension() (b []byte) {
 	if r.Signal != "" {
 		b = binenc.AppendField(b, tagRaisingSignal, r.Signal)
 	}
+	if r.SignalSums != "" {
+		b = binenc.AppendField(b, tagRaisingSignalSums, string(r.SignalSums))
+	}
 	if r.Sums != "" {
 		b = binenc.AppendField(b, tagRaisingSums, r.Sums)
 	}
@@ -45,6 +55,9 @@ func CutRaising(submission []byte) (r Raising, rest []byte, ok bool) {
 	r.Labels = string(labels)
 	signal, _ := binenc.Field(extension, tagRaisingSignal)
 	r.Signal = string(signal)
+	if sums, _ := binenc.Field(extension, tagRaisingSignalSums); taskqueue.Sums(sums).IsValid() {
+		r.SignalSums = taskqueue.Sums(sums)
+	}
 	r.Debounce = parseDebounce(extension)
 	sums, _ := binenc.Field(extension, tagRaisingSums)
 	r.Sums = string(sums)

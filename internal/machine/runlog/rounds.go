@@ -78,6 +78,7 @@ func (r *Run) Round() uint64 { return r.readTalk().round }
 func (r *Run) Continue(version uint64) {
 	t := r.ensureTalk()
 	t.round, t.statusNumber = max(t.round, t.highestRound)+1, 0
+	t.earlierRequests = t.requests
 	t.open = slices.DeleteFunc(t.open, func(number uint64) bool { return !r.IsPending(number) })
 
 	// An operator's decision that has come too late must not settle the step of that name in the next round.

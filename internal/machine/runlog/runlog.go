@@ -83,13 +83,14 @@ const maxPanics = 3
 // Run is the state of one durable run. The zero value is a run that has not begun. A Run is not safe
 // for concurrent use.
 type Run struct {
-	sum     uint64 // see Begin
-	journal []byte // length-prefixed units
-	panics  uint8  // in a row
-	flags   uint8
-	shelved bool      // see shelf.go
-	version uint32    // see SetRaisedVersion
-	extra   *runExtra // nil for most runs
+	sum       uint64 // see Begin
+	journal   []byte // length-prefixed units
+	panics    uint8  // in a row
+	flags     uint8
+	shelved   bool      // see shelf.go
+	marksKeys bool      // see MarkKeys
+	version   uint32    // see SetRaisedVersion
+	extra     *runExtra // nil for most runs
 
 	awaitedBy uint64 // see AddWaiter
 }

@@ -22,6 +22,8 @@ type talk struct {
 	status       []byte
 	statusNumber uint64 // which call of SetStatus in this round has set status; 0: none
 
+	requests, earlierRequests Requests // up to now, and up to the beginning of this round
+
 	inherited []uint64 // see NoteInheritedSignals
 
 	open   []uint64 // the signals with IDs that may still get a reply, ascending
@@ -173,7 +175,7 @@ func (r *Run) appendRoundFields(b []byte) []byte {
 	}
 	t := r.extra.talk
 	b = binenc.AppendUintField(binenc.AppendUintField(b, tagRound, t.round), tagStatusNumber, t.statusNumber)
-	return r.AppendFirstRound(b)
+	return r.AppendFirstRound(appendRequests(b, tagEarlierRequests, t.earlierRequests))
 }
 
 // AppendTalkView appends the fields that View.ReadTalk reads to an extension.
@@ -187,6 +189,7 @@ func (r *Run) AppendTalkView(b []byte) []byte {
 // ReadTalk sets the round and the status of a view from an extension.
 func (v *View) ReadTalk(extension []byte) {
 	v.Round, v.StatusNumber = binenc.UintField(extension, tagRound), binenc.UintField(extension, tagStatusNumber)
+	v.EarlierRequests = requestsField(extension, tagEarlierRequests)
 	v.Status, _ = binenc.Field(extension, tagStatus)
 }
 
@@ -208,6 +211,7 @@ func (r *Run) appendTalk(b []byte) []byte {
 
 	b = binenc.AppendField(r.AppendTalkView(b), tagOpenReplies, appendNumbers(nil, t.open...))
 	b = binenc.AppendField(binenc.AppendField(b, tagRaises, raises), tagAskers, askers)
+	b = appendRequests(b, tagRequests, t.requests)
 	if t.keptUntil != 0 {
 		b = binenc.AppendUintField(binenc.AppendUintField(b, tagHighestRound, t.highestRound), tagKeptUntil, t.keptUntil)
 	}
@@ -227,6 +231,7 @@ func (r *Run) restoreTalk(extension []byte) {
 	v.ReadTalk(extension)
 	t := r.ensureTalk()
 	t.round, t.status, t.statusNumber = v.Round, nilIfEmpty(v.Status), v.StatusNumber
+	t.requests, t.earlierRequests = requestsField(extension, tagRequests), v.EarlierRequests
 	t.firstRound = ParseFirstRound(extension)
 	t.highestRound, t.keptUntil = binenc.UintField(extension, tagHighestRound), binenc.UintField(extension, tagKeptUntil)
 

@@ -1,12 +1,18 @@
 package runlog
 
-import "github.com/distgear/distgear/internal/base/binenc"
+import (
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
+)
 
 // A Message is a signal with an ID, or a request that concerns the reply to one.
 type Message struct {
 	Name  string
 	Value []byte
 	ID    string
+
+	// Sums are those of the value, if the sender has chosen the ID. They need proto.LevelStrict.
+	Sums taskqueue.Sums
 
 	// Ticket, unless it is 0, makes the sender wait for the reply: see Asker.
 	Ticket uint64
@@ -18,14 +24,23 @@ type Message struct {
 // AppendMessage appends a message.
 func AppendMessage(b []byte, m *Message) []byte {
 	b = binenc.AppendBytes(binenc.AppendBytes(binenc.AppendBytes(b, m.Name), m.Value), m.ID)
-	return appendNumbers(b, m.Ticket, m.Run, m.Signal)
+	b = appendNumbers(b, m.Ticket, m.Run, m.Signal)
+	if m.Sums != "" {
+		b = taskqueue.AppendSums(b, m.Sums)
+	}
+	return b
 }
 
 // ParseMessage is the inverse of AppendMessage. The value points into b.
 func ParseMessage(b []byte) (m Message, ok bool) {
 	r := binenc.NewReader(b)
 	m = Message{Name: r.Text(), Value: r.Bytes(), ID: r.Text(), Ticket: r.Uvarint(), Run: r.Uvarint(), Signal: r.Uvarint()}
-	return m, r.End() && IsUserSignal(m.Name)
+	if len(r.Rest()) > 0 {
+		if m.Sums = taskqueue.Sums(r.Text()); m.Sums == "" {
+			r.Fail()
+		}
+	}
+	return m, r.End() && IsUserSignal(m.Name) && m.Sums.IsValid()
 }
 
 // EntryTalk is what an entry says beyond an Entry. It needs proto.LevelWorkflows.
@@ -35,6 +50,8 @@ type EntryTalk struct {
 
 	Received []uint64 // those of Entry.TakenSignals to which the handler can reply
 	Replies  []Reply
+
+	Requests Requests // empty: they stay
 
 	// Continues ends the round, instead of what Entry.Reason says.
 	Continues   bool
@@ -73,6 +90,7 @@ func (t *EntryTalk) Extension() (b []byte) {
 		b = binenc.AppendField(b, tagEntryReplies, replies)
 	}
 
+	b = appendRequests(b, tagRequests, t.Requests)
 	if t.Continues {
 		b = binenc.AppendField(b, tagEntryNext, append(appendNumbers(nil, t.NextVersion), t.NextInput...))
 	}
@@ -91,6 +109,7 @@ func ParseEntryTalk(extension []byte) (t EntryTalk) {
 	for x := fieldReader(extension, tagEntryReplies); hasMore(&x); {
 		t.Replies = append(t.Replies, Reply{Signal: x.Uvarint(), Report: x.Bytes()})
 	}
+	t.Requests = requestsField(extension, tagRequests)
 	if x := fieldReader(extension, tagEntryNext); hasMore(&x) {
 		t.Continues, t.NextVersion = true, x.Uvarint()
 		t.NextInput = x.Rest()

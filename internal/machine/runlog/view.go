@@ -39,6 +39,7 @@ type View struct {
 	// These travel in the same way: see ReadTalk.
 	Round, StatusNumber uint64
 	Status              []byte
+	EarlierRequests     Requests
 	ViewKeys
 }
 

@@ -15,6 +15,7 @@ import (
 func (a *app) runsApproveCmd() *cobra.Command {
 	var yes, no bool
 	var by, comment string
+	var request int
 	c := &cobra.Command{
 		Use: "approve ID NAME --yes|--no", Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -31,6 +32,9 @@ func (a *app) runsApproveCmd() *cobra.Command {
 			if by != "" {
 				body["by"] = by
 			}
+			if request != 0 {
+				body["request"] = request
+			}
 			if comment != "" {
 				body["reason"] = comment
 			}
@@ -41,6 +45,7 @@ func (a *app) runsApproveCmd() *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&yes, "yes", false, "approve")
 	f.BoolVar(&no, "no", false, "refuse")
+	f.IntVar(&request, "request", 0, "`number` of the request, if the run asks several times under NAME (default the first)")
 	f.StringVar(&by, "by", "", "`name` of the person who decides (default the current user)")
 	f.StringVar(&comment, "comment", "", "`reason` for the decision")
 	return c

@@ -30,12 +30,24 @@ func (c *Client) Tell(ctx context.Context, id string, m *runlog.Message) error {
 	return err
 }
 
-// sendMessage sends a message, again if the session is lost, and returns the ledger's answer.
+// TellOrSignal is Tell, but leaves out the ID if the hub has no space for it: the signal may let a run end.
+func (c *Client) TellOrSignal(ctx context.Context, id string, m *runlog.Message) error {
+	err := c.Tell(ctx, id, m)
+	if _, full := errors.AsType[*fullHubError](err); full {
+		return c.Signal(ctx, id, journal.Signal{Name: m.Name, Value: m.Value})
+	}
+	return err
+}
+
+// sendMessage sends a message, again if the session is lost, and returns the ledger's answer. m.Sums are plain.
 func (c *Client) sendMessage(ctx context.Context, id string, m *runlog.Message) (answer ledger.Answer, err error) {
 	who := audit.Who(ctx)
 	err = c.sendSignalValue(ctx, id, m.Name, m.Value, func(value []byte) (err error) {
 		sent := *m
-		sent.Value = value
+		sent.Value, sent.Sums = value, ""
+		if c.node.HasLevel(proto.LevelStrict) {
+			sent.Sums = c.node.HideSums(id+" "+m.ID, m.Sums)
+		}
 		op := proto.Op{Verb: proto.VerbRunSignal, A: proto.SignalMessage, B: uint64(len(who)), Key: []byte(id), Val: runlog.AppendMessage([]byte(who), &sent)}
 		answer, err = c.do(ctx, id, op, true)
 		return err
@@ -43,7 +55,7 @@ func (c *Client) sendMessage(ctx context.Context, id string, m *runlog.Message) 
 	c.noteOperated()
 
 	if errors.Is(err, fault.ErrConflict) {
-		err = fmt.Errorf("%w: run %s has had a signal with the ID %q and another name", fault.ErrConflict, id, m.ID)
+		err = fault.Taken(fmt.Sprintf("run %s has had a signal with the ID %q and another name or value: send it with another ID, or as it was sent", id, m.ID))
 	}
 	if full, ok := errors.AsType[*fullHubError](err); ok {
 		full.text = fmt.Sprintf("distgear: the signal to run %s was not stored: the hub has no space to keep its ID", id)
@@ -166,6 +178,7 @@ func (r *ownedRun) talkExtension(e *journal.Entry) []byte {
 	var x runlog.EntryTalk
 	if t := e.Talk; t != nil {
 		x.Status, x.StatusNumber, x.Received = t.Status, t.StatusNumber, t.Received
+		x.Requests = t.Requests
 		if t.StatusNumber != 0 {
 			x.Status = r.key.Seal(t.Status, seal.Status(r.granted.ID))
 		}

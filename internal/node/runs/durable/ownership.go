@@ -192,6 +192,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 	r.session = c.exec.Session()
 	if c.nextLease.number == grant.Number {
 		r.granted.RaisedVersion, r.granted.EpochBase = c.nextLease.RaisedVersion, c.nextLease.EpochBase
+		r.granted.EarlierRequests, r.granted.KeySum = c.nextLease.EarlierRequests, c.nextLease.KeySum
 		r.granted.Labels = c.nextLease.Labels
 		r.granted.Round, r.granted.FirstRound = c.nextLease.Round, c.nextLease.FirstRound
 		r.granted.StatusNumber = c.nextLease.StatusNumber

@@ -272,6 +272,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 
 	why := taskqueue.ErrorFromNumber(o.Aux)
 	switch {
+	case errors.Is(why, taskqueue.ErrConflict) && w.spec != nil && w.spec.Signal != "":
+		w.fail(fault.Taken("run " + w.id + " is of another event, or has had a signal with this ID and another name or value"))
 	case errors.Is(why, taskqueue.ErrConflict):
 		w.fail(fault.Conflict(w.id))
 	case errors.Is(why, taskqueue.ErrTooManySignals):

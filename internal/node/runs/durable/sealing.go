@@ -29,6 +29,7 @@ func (c *Client) Seal(r *RunSpec) error {
 		return nil
 	}
 	r.isFinal = true
+	c.hideSignalSums(r)
 
 	if r.sealedBy = sealed.KeyOf(r.Input); r.sealedBy != "" { // the input of a schedule or a fork is sealed already
 		return nil
@@ -60,6 +61,15 @@ func (c *Client) sealWith(k *seal.Key, r *RunSpec, forked []byte) {
 		m.Value = k.Seal(m.Value, seal.Signal(r.ID))
 		r.Signal = string(runlog.AppendMessage(nil, &m))
 	}
+}
+
+// hideSignalSums replaces the plain checksums of a raise's signal, as sendMessage does.
+func (c *Client) hideSignalSums(r *RunSpec) {
+	if r.SignalSums == "" {
+		return
+	}
+	m, _ := runlog.ParseMessage([]byte(r.Signal)) // the caller has encoded it
+	r.SignalSums = c.node.HideSums(r.ID+" "+m.ID, r.SignalSums)
 }
 
 // plainSum returns the checksum that the ledger would compute for a raise without keys.

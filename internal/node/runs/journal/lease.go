@@ -1,6 +1,10 @@
 package journal
 
-import "time"
+import (
+	"time"
+
+	"github.com/distgear/distgear/internal/machine/runlog"
+)
 
 // Journal stores the records of one durable run for the node that owns it. It is backed by the hub,
 // or by a fake.
@@ -85,6 +89,12 @@ type Lease struct {
 	Round        uint64 // how many rounds the run has had before this one
 	FirstRound   uint64 // with which the run has begun; not 0 if a signal has raised it under the ID of an ended one
 	StatusNumber uint64 // see Talk
+
+	// EarlierRequests are the requests for approvals of earlier rounds. The owner adds those of this round in Requests.
+	EarlierRequests, Requests runlog.Requests
+
+	// KeySum is the checksum for the idempotency keys of new steps; 0: they have none.
+	KeySum uint64
 
 	// Labels are those of the run, as package runlog encodes them.
 	Labels string

@@ -3,6 +3,8 @@ package journal
 import (
 	"bytes"
 	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/machine/runlog"
 )
 
 // Names of the Value records of messages, which are signals that the handler can reply to.
@@ -38,6 +40,8 @@ type Talk struct {
 	StatusNumber uint64   // which call of SetStatus in this round has set Status; 0: the status stays
 	Received     []uint64 // those of Entry.TakenSignals to which the handler can reply
 	Replies      []Reply
+
+	Requests runlog.Requests // see Lease; empty: they stay
 }
 
 // Reply is a handler's answer to a signal.

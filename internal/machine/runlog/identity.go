@@ -1,0 +1,85 @@
+package runlog
+
+import (
+	"encoding/binary"
+
+	"github.com/distgear/distgear/internal/base/binenc"
+)
+
+// This file has what keeps the IDs of a run, of its signals and of its requests for approval from standing for two
+// things. The ledger sets these fields from proto.LevelStrict on.
+
+// The tags of this file, in the extensions of a run, a lease, a view, an entry and a raise.
+const (
+	tagKeySum = 90 + iota
+	tagMarksKeys
+	tagRequests
+	tagEarlierRequests
+	tagRaisingSignalSums
+)
+
+// MarkKeys records that the idempotency keys of the run's steps are to have a checksum of the input.
+func (r *Run) MarkKeys() { r.marksKeys = true }
+
+// MarksKeys reports whether MarkKeys was called.
+func (r *Run) MarksKeys() bool { return r.marksKeys }
+
+// AppendKeySum appends LeaseFields.KeySum to the extension of a lease.
+func AppendKeySum(extension []byte, sum uint64) []byte {
+	return binenc.AppendUintField(extension, tagKeySum, sum)
+}
+
+// Requests counts how often a run has asked for an approval under each name. It lists hashes of the names with their
+// counts, the latest last. The journal cannot count them, because each round begins a new one.
+type Requests string
+
+// maxRequestNames is how many names Requests has. A run that lives for ever may give each request a new name.
+const maxRequestNames = 256
+
+// requestSize is the size of one element of Requests, in bytes: a hash and a count.
+const requestSize = 8 + 4
+
+// Count returns the number of the last request under a name, or 0.
+func (all Requests) Count(name string) int {
+	at := all.find(name)
+	if at < 0 {
+		return 0
+	}
+	return int(binary.LittleEndian.Uint32([]byte(all[at+8 : at+requestSize])))
+}
+
+// With returns the list with another count for a name.
+func (all Requests) With(name string, count int) Requests {
+	if at := all.find(name); at >= 0 {
+		all = all[:at] + all[at+requestSize:]
+	} else if len(all) >= maxRequestNames*requestSize {
+		all = all[requestSize:]
+	}
+	return Requests(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64([]byte(all), InputSum(name, nil)), uint32(count)))
+}
+
+// find returns the offset of a name's element, or -1.
+func (all Requests) find(name string) int {
+	hash := Requests(binary.LittleEndian.AppendUint64(nil, InputSum(name, nil)))
+	for at := 0; at+requestSize <= len(all); at += requestSize {
+		if all[at:at+8] == hash {
+			return at
+		}
+	}
+	return -1
+}
+
+// SetRequests records the requests of the run so far, which the next round counts on from.
+func (r *Run) SetRequests(all Requests) { r.ensureTalk().requests = all }
+
+func appendRequests(extension []byte, tag uint64, all Requests) []byte {
+	if all == "" {
+		return extension
+	}
+	return binenc.AppendField(extension, tag, string(all))
+}
+
+func requestsField(extension []byte, tag uint64) Requests {
+	all, _ := binenc.Field(extension, tag)
+	return Requests(all)
+}
