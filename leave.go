@@ -36,16 +36,19 @@ const (
 // abandoned. What such a function holds stays taken until the session has expired, as after a kill.
 // That includes a function that has itself called Leave.
 //
+// The error wraps [ErrDropped] if accepted work ends with the node: tasks and delayed raises that are not durable,
+// sends that it has not started, and stuck runs that are not durable.
+//
 // Later calls wait for the first one and return nil, or the cause of their ctx if it ends first.
 //
 // In a cluster, other nodes take over this node's durable runs, and Leave does not wait for their
 // children. A step of a durable run that Leave has to cancel runs again without losing an attempt,
 // if it is idempotent or fails clean. Any other such step fails.
 //
-// A node that is alone and has no [Config.Dir] keeps its durable runs in memory, and they end with it.
+// The durable runs of a node that is alone and works [InMemory] end with it.
 // Leave then waits for those that have begun, even through a [Run.Sleep] of any length, so pass a ctx
 // with a deadline. It does not wait for delayed raises or for runs that wait for a signal or an
-// approval: these are lost. With a Dir, unfinished durable runs resume at the next start.
+// approval: these are dropped. With a Dir, unfinished durable runs resume at the next start.
 func (n *Node) Leave(ctx context.Context) error {
 	n.mu.Lock()
 	if n.leaving {
@@ -76,6 +79,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if servesRuns {
 		n.depositOutcomes(ctx, timeout)
 	}
+	n.noteDroppedRuns()
 	close(n.stop)
 	n.active.Close()
 
@@ -87,6 +91,9 @@ func (n *Node) Leave(ctx context.Context) error {
 		if why := n.awaitWork(ctx); why != nil { // an undo may have come meanwhile (S13)
 			workErr = n.unfinishedError(why)
 		}
+	}
+	if !hubAnswers && n.endpoint != nil {
+		n.api.Drops().Add(n.endpoint.UnconfirmedSends(), "sends that may not have arrived, because the hub does not respond")
 	}
 	n.cancelCommands(ctx)
 
@@ -107,9 +114,8 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.left.Store(true)
 	close(n.done)
 
-	err := errors.Join(workErr, tasksErr, holdersErr)
-	n.stopGoroutines(err == nil)
-	return err
+	n.stopGoroutines(errors.Join(workErr, tasksErr, holdersErr) == nil) // which ends the delayed raises
+	return errors.Join(workErr, tasksErr, holdersErr, n.api.Drops().Err())
 }
 
 // refuseWork refuses new work, and withdraws this node's kinds so that others send none. It returns the
@@ -260,9 +266,7 @@ func (n *Node) settle(ctx context.Context, hubAnswers bool) {
 
 	ctx, cancel := stopContext(ctx)
 	defer cancel()
-	if takes := n.api.Ledger.Settle(ctx, patience); takes > 0 { // their callers get the error
-		n.cfg.Logger.Warn("left before the hub had responded to all takes; their items may be lost", "takes", takes)
-	}
+	n.api.Drops().Add(n.api.Ledger.Settle(ctx, patience), "takes that the hub has not answered, whose items may be lost")
 }
 
 // stopContext returns a context that ends after stopTimeout, or briefTimeout after ctx if that is earlier.

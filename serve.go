@@ -74,6 +74,9 @@ func unreturnedReport(ctx *runner.Context, v any) wire.Report {
 // frame is retained while the handler waits.
 func (n *Node) reply(in *transport.Inbound, rep wire.Report, lent *sendBuffer) {
 	rep = n.values.WithStoredResult(rep, "", cluster.NodeName(in.FromName()))
+	if in.OneWay {
+		n.noteDroppedSend(&rep)
+	}
 	in.Reply(rep)
 	if lent != nil {
 		if len(rep.Payload) > transport.MaxCopiedResult {

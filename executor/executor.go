@@ -33,7 +33,8 @@
 // and may use the waiting task's slot and its share of the limits. So nested work ends in any backlog.
 //
 // Without Config.Durable, each submitting process has its own queue: its tasks end with the
-// process, and limits, priorities and keys apply to each process separately.
+// process, and priorities and the turns of keys apply to each process separately. Limits then allow
+// only one submitting node, unless Config.PerProcess is set.
 //
 // Submitter and action never share mutable memory. Within a process, a value that is safe to copy
 // by assignment is passed as it is. Any other input is encoded when it is submitted, and any other
@@ -118,6 +119,11 @@ type Config struct {
 	// that waits for its next attempt, or is parked after one, keeps the later ones waiting.
 	KeyConcurrency int
 
+	// PerProcess says that the four limits above are meant for each submitting process, if the executor is not
+	// durable. Without it, only one node of a cluster may submit to such an executor: the submissions of another wait
+	// up to Grace for that node to leave, and then return [distgear.ErrInvalid].
+	PerProcess bool
+
 	// Sticky sends a task to the worker that had the previous task of its Key, as long as that
 	// worker keeps working.
 	Sticky bool
@@ -159,6 +165,7 @@ type core struct {
 	configErr error            // if not nil, every operation returns it, and the queues may be nil
 	fast      *tasks.FastQueue // the queue in this process
 	queue     tasks.Queue      // where tasks are submitted: fast, or the durable queue
+	sole      *soleSubmitter   // nil unless the limits of fast must hold in a cluster
 	own       *ownWorkers      // nil unless queue is durable and the process is alone
 
 	lastAction atomic.Pointer[cachedAction] // saves the lookup in actions
@@ -211,6 +218,9 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 
 	e.fast = tasks.NewFastQueue(api, name, limits, c.Refuse, c.grace())
 	e.queue = e.fast
+	if c.needsSoleSubmitter() && !api.IsAlone {
+		e.sole = &soleSubmitter{turn: make(chan struct{}, 1)}
+	}
 	if c.Durable && !api.Ledger.Alone() {
 		e.queue = tasks.NewDurableQueue(api, name, limits, c.Refuse)
 		if api.IsAlone {

@@ -286,10 +286,14 @@ func checkUsable(ctx context.Context, ex *Executor) error {
 	return nil
 }
 
-// checkAccepting is checkUsable before a submission. It also refuses durable tasks that would not be stored.
+// checkAccepting is checkUsable before a submission. It also refuses durable tasks that would not be stored, and
+// tasks whose limits would not hold.
 func checkAccepting(ctx context.Context, ex *Executor) error {
-	if err := checkUsable(ctx, ex); err != nil || !ex.cfg.Durable {
+	if err := checkUsable(ctx, ex); err != nil {
 		return err
+	}
+	if !ex.cfg.Durable {
+		return ex.becomeSoleSubmitter(ctx)
 	}
 	return ex.api.RequireStorage("executor", ex.name)
 }

@@ -173,7 +173,7 @@ func (c *Cluster) join(cfg distgear.Config, handlers Handlers) *distgear.Node {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), defaultTimeout)
 		defer cancel()
-		if err := n.Leave(ctx); err != nil {
+		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			c.t.Errorf("node %s: leaving: %v", cfg.Name, err)
 		}
 	})
@@ -430,7 +430,7 @@ func NodeRole(handlers Handlers) func(ctx context.Context, args []string) error 
 		leave := func() error {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultTimeout)
 			defer cancel()
-			return n.Leave(ctx)
+			return nodeapi.IgnoreDropped(n.Leave(ctx))
 		}
 
 		kinds, err := addHandlers(n, handlers)

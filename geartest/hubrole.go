@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // HubRole is a role for [Main] that hosts a hub on a free port until the process is stopped.
@@ -22,5 +23,5 @@ func HubRole(ctx context.Context, _ []string) error {
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultTimeout)
 	defer cancel()
-	return n.Leave(ctx)
+	return nodeapi.IgnoreDropped(n.Leave(ctx))
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // A Scenario is a self-checking program that several nodes run concurrently. [RunScenarios] runs it with
@@ -272,7 +273,7 @@ func ScenarioRole(makes ...func() Scenario) func(ctx context.Context, args []str
 		<-ctx.Done()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultTimeout)
 		defer cancel()
-		return errors.Join(err, n.Leave(ctx))
+		return errors.Join(err, nodeapi.IgnoreDropped(n.Leave(ctx)))
 	}
 }
 

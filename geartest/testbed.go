@@ -100,7 +100,7 @@ func (bed *testbed) startNode(cfg distgear.Config) *distgear.Node {
 	bed.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), defaultTimeout)
 		defer cancel()
-		if err := n.Leave(ctx); err != nil {
+		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			bed.t.Errorf("node %s: leaving: %v", cfg.Name, err)
 		}
 	})

@@ -442,7 +442,7 @@ func (w *world) reap(p *process) {
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.t.Context()), leaveTimeout)
 	defer cancel()
-	if err := p.node.Leave(ctx); err != nil {
+	if err := nodeapi.IgnoreDropped(p.node.Leave(ctx)); err != nil {
 		w.errorf("a node does not end: %v", err)
 	}
 

@@ -118,7 +118,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 		return err
 	}
 	if n.HubURL() != "" {
-		return errors.Join(fmt.Errorf("%w: a journal is replayed alone: unset DISTGEAR_HUB and DISTGEAR_SERVE", distgear.ErrInvalid), n.Leave(context.WithoutCancel(ctx)))
+		return errors.Join(fmt.Errorf("%w: a journal is replayed alone: unset DISTGEAR_HUB and DISTGEAR_SERVE", distgear.ErrInvalid), nodeapi.IgnoreDropped(n.Leave(context.WithoutCancel(ctx))))
 	}
 
 	f := &frontier{node: n, id: j.Run, wake: make(chan struct{}, 1), verdict: make(chan error, 1)}
@@ -151,7 +151,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 	if err = <-f.verdict; ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	return errors.Join(err, n.Leave(context.WithoutCancel(ctx)))
+	return errors.Join(err, nodeapi.IgnoreDropped(n.Leave(context.WithoutCancel(ctx))))
 }
 
 // replayUnits returns the units to replay, their parsed history, and how long the run had lasted.

@@ -375,6 +375,17 @@ func (e *Endpoint) Send(ctx context.Context, to ID, c *wire.Command) error {
 	}
 }
 
+// UnconfirmedSends returns how many sends are not known to have started. Peers confirm them in large batches, so most
+// of them usually have.
+func (e *Endpoint) UnconfirmedSends() (count int) {
+	for _, l := range e.allLinks() {
+		l.mu.Lock()
+		count += int(l.sendsIssued - l.sendsCredited)
+		l.mu.Unlock()
+	}
+	return count
+}
+
 // Load returns the number of commands in flight to a destination, for load balancing. If the
 // destination has recently refused a command or missed a timeout, Load adds a penalty that ranks it
 // behind all others.

@@ -255,6 +255,7 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 		j.cause = fmt.Errorf("%w: task %s of %s", fault.ErrUnknown, j.ID(), j.spec.Kind)
 	}
 
+	f.noteIfDropped(j)
 	if j.counted {
 		f.pending--
 	}

@@ -1,6 +1,7 @@
 package tasks
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -69,6 +70,7 @@ func (l *fastListener) Left() {
 	if f.timer != nil {
 		f.timer.Stop()
 	}
+	f.noteDropped(f.pending) // they still run on other nodes, or ignore their cancellation
 	batches := f.batches
 	f.batches = nil
 	f.cancel()
@@ -138,8 +140,25 @@ func (f *FastQueue) stopSparing() {
 	}
 
 	f.sparing = false
-	if n := f.dropUnstarted(fault.ErrLeft); n > 0 {
-		f.node.Logger.Warn(fmt.Sprintf("the node leaves, and drops %d tasks that its work had submitted; a durable executor would keep them", n), "executor", f.name)
+	f.dropUnstarted(fault.ErrLeft)
+}
+
+// noteIfDropped records a task that has ended because the node leaves: it never started, or was cancelled.
+func (f *FastQueue) noteIfDropped(j *Job) {
+	if !f.leaving.Load() || f.batches == nil || !j.counted { // Left has counted the tasks that end after it
+		return
+	}
+
+	r := j.lastReport
+	wasCut := j.cause == nil && r != nil && r.Error != nil && r.Error.Flags&fault.Cancelled != 0
+	if wasCut || errors.Is(j.cause, fault.ErrLeft) {
+		f.noteDropped(1)
+	}
+}
+
+func (f *FastQueue) noteDropped(count int) {
+	if count > 0 {
+		f.node.Drops().Add(count, fmt.Sprintf("tasks of executor %q", f.name))
 	}
 }
 

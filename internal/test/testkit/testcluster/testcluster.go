@@ -18,6 +18,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
@@ -95,7 +96,7 @@ func Join(t testing.TB, cfg distgear.Config) *distgear.Node {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
-		if err := n.Leave(ctx); err != nil {
+		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			t.Errorf("node %s: leaving: %v", n.Name(), err)
 		}
 	})
