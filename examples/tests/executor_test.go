@@ -68,7 +68,7 @@ func TestDurableTask(t *testing.T) {
 	ctx, c := t.Context(), startCluster(t)
 	submitter, worker, reader := c.Node(c.Name(0)), c.Node(c.Name(1)), c.Here()
 
-	durable := executor.Config{Durable: true, Retain: 24 * time.Hour}
+	durable := executor.Config{Durable: true}
 	_, err := executor.Submit(ctx, durable.New(submitter, "reports"), countPrimes, 1000, executor.ID("report-7"))
 	if err := errors.Join(err, submitter.Leave(ctx)); err != nil {
 		t.Fatal(err)

@@ -119,8 +119,11 @@ func (p *program) master(ctx context.Context, dir string, top int) error {
 	reduced := make(chan sums, 1) // one answer
 	go func() {
 		var all sums
-		for f := range executor.AsCompleted(ctx, futures...) {
-			s, err := f.Wait(ctx)
+		for f, err := range executor.AsCompleted(ctx, futures...) {
+			var s sums
+			if err == nil {
+				s, err = f.Wait(ctx)
+			}
 			if err != nil {
 				cancel(err) // otherwise counting tasks would wait for ever on this reducer's queue
 			}

@@ -25,7 +25,7 @@ func TestDurable_CancelChaos(t *testing.T) {
 	seed := testkit.Seed(t)
 	var ran sync.Map // times a task began, by its key
 	act := &distgear.Action[int, int]{Name: "act", Idempotent: true, Do: func(ctx context.Context, n int) (int, error) {
-		times, _ := ran.LoadOrStore(distgear.IdempotencyKey(ctx), new(atomic.Int64))
+		times, _ := ran.LoadOrStore(string(executor.CurrentID(ctx)), new(atomic.Int64))
 		times.(*atomic.Int64).Add(1) //nolint:forcetypeassert // stored above
 		timer := time.NewTimer(time.Duration(n%4) * time.Millisecond)
 		defer timer.Stop()

@@ -62,7 +62,7 @@ const chaosPace = 3 * time.Millisecond
 // chaosWorks are the actions of the chaos: both write down that they ran.
 func chaosWorks(ran note) (again, once *distgear.Action[int, int]) {
 	do := func(ctx context.Context, n int) (int, error) {
-		ran.write(distgear.IdempotencyKey(ctx))
+		ran.write(string(executor.CurrentID(ctx)))
 		t := time.NewTimer(time.Duration(n%5) * time.Millisecond)
 		defer t.Stop()
 		select {
