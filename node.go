@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/hub/dirsocket"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
@@ -324,7 +325,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		OnGone:   func(life uint64) { n.endpoint.Forget(transport.ID(life)) },
 		OnTTL:    func(ttl time.Duration) { n.api.Ledger.SetTTL(ledgerTTLs * ttl) },
 
-		Level:          ledger.MaxLevel,
+		Level:          uint8(proto.MaxLevel),
 		OnOtherHistory: n.runs.Outcomes.Reset,
 	})
 	if refused, ok := errors.AsType[*membership.RefusedError](err); ok {
@@ -336,6 +337,10 @@ func (n *Node) connect(ctx context.Context) (err error) {
 
 	n.session.Store(s)
 	n.api.WatchCertificates = s.WatchCertificates
+	if err := n.api.CheckMinLevel(ctx); err != nil {
+		n.endMembership(ctx, hubTimeout)
+		return err
+	}
 	n.offerToLedger()
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/certs"
@@ -166,7 +167,7 @@ func (h *instance) startAuthority(ctx context.Context, t *term) (_ *authority, e
 		return nil, err
 	}
 	if noLedger {
-		a.unsubscribe, err = a.conn.Subscribe(membership.ViewSubject(a.prefix), a.detectOtherHub)
+		a.unsubscribe, err = a.conn.Subscribe(membership.HubSubject(a.prefix), a.detectOtherHub)
 		if err != nil {
 			return nil, err
 		}
@@ -293,12 +294,8 @@ func (a *authority) loop() {
 			a.witnesses = max(a.witnesses-1, 0)
 
 			n++
-			loads := map[uint64]members.Load(nil)
-			if n%2 == 0 {
-				loads = a.machine.Loads()
-			}
-			if loads != nil || n%10 == 0 {
-				a.broadcastJSON(membership.Broadcast{Version: a.roster.Version(), Loads: loads})
+			if n%10 == 0 {
+				a.announceToHubs()
 			}
 		case in := <-a.inbox:
 			a.handleRequest(in)
@@ -356,12 +353,16 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 			r.Refused = fmt.Sprintf("it wants to join %q, this is the hub of %q", q.Prefix, a.prefix)
 		case transport.ID(q.Life) != in.From():
 			r.Refused = fmt.Sprintf("it joins as life %x and sends as %v", q.Life, in.From())
+		case a.isTooOld(&q):
+			r.Refused = nodeTooOld()
 		default:
 			m, effects, err := a.machine.Join(now, q.Request)
 			if err != nil {
 				r.Refused = err.Error()
 			}
-			r.Member = m
+			if r.Member = m; q.Level == 0 && m.State == members.Alive { // see levelnodes.go
+				r.Member.State = members.Joining
+			}
 			a.applyEffects(effects)
 		}
 
@@ -378,6 +379,9 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 			return
 		}
 
+		if proto.Level(q.Level) < proto.MinLevel {
+			a.applyEffects(a.machine.Dismiss(now, q.Life, q.Incarnation, nodeTooOld()))
+		}
 		m, effects, err := a.machine.Beat(now, q.Life, q.Incarnation, q.Load)
 		a.applyEffects(effects)
 		if err != nil {
@@ -420,13 +424,7 @@ func (a *authority) handleRequest(in *transport.Inbound) {
 		if !decode(&q) {
 			return
 		}
-		if q.Compact {
-			a.handleCompactView(in, q, now)
-			return
-		}
-		r := a.view(q)
-		r.Stamp = stamp()
-		reply(r)
+		a.handleCompactView(in, q, now)
 	case membership.KindProbe:
 		reply(stamp())
 	case ledger.KindInspect:
@@ -562,12 +560,10 @@ func (a *authority) reconnected() {
 	a.announce()
 }
 
-// detectOtherHub looks for another hub of the cluster in a broadcast. Of two hubs, the one that
+// detectOtherHub looks for another hub of the cluster in an announcement. Of two hubs, the one that
 // started later ends.
 func (a *authority) detectOtherHub(data []byte) {
-	var b struct {
-		Hub uint64 `json:"hub"`
-	}
+	var b membership.Announcement
 	if json.Unmarshal(data, &b) != nil || b.Hub == 0 || b.Hub == a.term.ledgerID {
 		return
 	}

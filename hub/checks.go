@@ -53,7 +53,7 @@ func (srv *ledgerServer) checkLoop(ctx context.Context) {
 // isDue reports whether this hub should begin a check.
 func (c *checker) isDue() bool {
 	stats := c.srv.ledger.Stats()
-	if !stats.Writer || stats.Standbys == 0 || proto.Level(c.srv.appliedLevel.Load()) < proto.LevelChecks {
+	if !stats.Writer || stats.Standbys == 0 {
 		return false
 	}
 

@@ -25,7 +25,7 @@ func urlsOfHubs(hubs []*hub.Hub) string {
 // awaitChecksLevel waits until hubs compare digests and log panics.
 func awaitChecksLevel(t *testing.T, hubs []*hub.Hub) {
 	t.Helper()
-	testkit.Eventually(t, "the writer has the level of checks", func() bool { return slices.ContainsFunc(hubs, (*hub.Hub).HasChecksLevel) })
+	testkit.Eventually(t, "a writer", func() bool { return slices.ContainsFunc(hubs, (*hub.Hub).Writer) })
 }
 
 // awaitFinding returns the first finding of the doctor with a code and a text.

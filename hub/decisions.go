@@ -189,7 +189,7 @@ func (a *authority) publishChanges(version uint64) {
 		a.memberChanged(&changes[i])
 		a.setLoad(&changes[i].Member)
 		if size += changes[i].Weight(); size > maxBroadcast || i == n-1 {
-			a.broadcast(membership.Broadcast{Version: changes[i].Version, Changes: changes[from : i+1]})
+			a.broadcast(changes[i].Version, changes[from:i+1])
 			from, size = i+1, 0
 		}
 	}
@@ -237,22 +237,19 @@ func (a *authority) memberChanged(c *members.Changed) {
 }
 
 // announce broadcasts that this hub is there, with the version of the last change.
-func (a *authority) announce() { a.broadcast(membership.Broadcast{Version: a.roster.Version()}) }
-
-// broadcast publishes to every session, in both forms: each node subscribes to one. A node notices a
-// lost broadcast by the next one, or by the reply to a beat.
-func (a *authority) broadcast(b membership.Broadcast) {
-	_ = a.conn.Publish(membership.UpdateSubject(a.prefix), a.encodeView(membership.ViewReply{Version: b.Version, Partial: true, Changes: b.Changes}))
-	a.broadcastJSON(b)
+func (a *authority) announce() {
+	a.broadcast(a.roster.Version(), nil)
+	a.announceToHubs()
 }
 
-// broadcastJSON publishes to nodes of the first release, and to other hubs without a ledger.
-func (a *authority) broadcastJSON(b membership.Broadcast) {
-	b.Hub, b.Term = a.term.ledgerID, a.term.number
-	data, err := json.Marshal(b)
-	if err != nil {
-		a.log.Error("cannot encode a broadcast", "err", err) // a load is NaN or infinite
-		return
-	}
-	_ = a.conn.Publish(membership.ViewSubject(a.prefix), data)
+// broadcast publishes changes to every session. version is that of the view after them. A node notices a lost
+// broadcast by the next one, or by the reply to a beat.
+func (a *authority) broadcast(version uint64, changes []members.Changed) {
+	_ = a.conn.Publish(membership.UpdateSubject(a.prefix), a.encodeView(viewPart{Version: version, Partial: true, Changes: changes}))
+}
+
+// announceToHubs lets other hubs without a ledger detect this one.
+func (a *authority) announceToHubs() {
+	data, _ := json.Marshal(membership.Announcement{Hub: a.term.ledgerID}) // a number
+	_ = a.conn.Publish(membership.HubSubject(a.prefix), data)
 }

@@ -63,7 +63,7 @@ func (srv *ledgerServer) checkDisk() {
 }
 
 // notifyFull notifies the open sessions that the disk is full. It skips sessions that are still
-// opening: an older node would mistake the frame for the answer to its EntryOpen.
+// opening: a node would mistake the frame for the answer to its EntryOpen.
 func (srv *ledgerServer) notifyFull() {
 	frame := proto.AppendFrame(nil, &proto.Frame{Type: proto.FrameOutputs, First: 1, Full: true})
 	for id, p := range srv.sessions {

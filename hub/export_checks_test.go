@@ -57,8 +57,3 @@ func (h *Hub) OwnProblems(kind string) (found []ledger.Problem) {
 	}
 	return found
 }
-
-// HasChecksLevel reports whether this hub is the writer, at proto.LevelChecks or above.
-func (h *Hub) HasChecksLevel() bool {
-	return h.Writer() && proto.Level(instanceOf(h).ledgerServer.appliedLevel.Load()) >= proto.LevelChecks
-}

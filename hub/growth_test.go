@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -129,24 +128,4 @@ func TestGrowth_FewNodesSendTheirView(t *testing.T) {
 	if witnesses == 0 || witnesses > crowdSize/3 {
 		t.Errorf("%d of %d nodes have sent their view", witnesses, crowdSize)
 	}
-}
-
-// Nodes of the first release get changes and loads as JSON, without asking.
-func TestBroadcast_ForTheFirstRelease(t *testing.T) {
-	t.Parallel()
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: steadyTTL}) // loads travel with beats
-	var changed, loaded atomic.Bool
-	_, err := newNode(t, h.URL(), "old").conn.Subscribe(membership.ViewSubject(h.Prefix()), func(data []byte) {
-		var b membership.Broadcast
-		if json.Unmarshal(data, &b) == nil {
-			changed.CompareAndSwap(false, len(b.Changes) > 0)
-			loaded.CompareAndSwap(false, len(b.Loads) > 0)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	join(t, h.URL(), "a")
-	testkit.Eventually(t, "change and load", func() bool { return changed.Load() && loaded.Load() })
 }

@@ -47,7 +47,7 @@ func (h *Hub) URL() string { return h.running.URL() }
 func (h *Hub) Prefix() string { return h.running.Prefix() }
 
 // Done returns a channel that is closed when the hub has ended, either by [Hub.Close], or because
-// it found an earlier hub of its cluster, or a feature level above its own.
+// it found an earlier hub of its cluster, a feature level above its own, or a hub that is too old.
 func (h *Hub) Done() <-chan struct{} { return h.running.Done() }
 
 // Err returns the reason why the hub stopped on its own. It returns nil while the hub runs, and if

@@ -19,15 +19,12 @@ const clockJump = 10 * time.Second
 // maxOutlived is how many nodes the hub names that have outlived a restore.
 const maxOutlived = 16
 
-// beginHistory decides the level and the beginning of the term that starts now. The beginning is 0
-// while an older hub may still take over. It runs on the state goroutine.
+// beginHistory decides the level and the beginning of the term that starts now. It runs
+// on the state goroutine.
 func (srv *ledgerServer) beginHistory(base int64) (level proto.Level, began int64) {
-	level = srv.state.Level()
+	level = max(srv.state.Level(), proto.MinLevel)
 	if !srv.multiHub {
 		level = max(level, srv.levels.own)
-	}
-	if level < proto.LevelHistory {
-		return level, 0
 	}
 	return level, max(time.Now().UnixMilli(), srv.state.TermBegan()+1, base+1)
 }

@@ -142,7 +142,7 @@ type Config struct {
 	Rights string
 
 	// MaxLevel keeps the cluster's feature level from rising above it, so that the hubs of an earlier
-	// release can return after an upgrade. It is at least 2. A hub does not start in a cluster whose
+	// release can return after an upgrade. It is at least 11. A hub does not start in a cluster whose
 	// level is higher already. Zero means the highest level that this release understands.
 	MaxLevel int
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/membership/members"
@@ -128,7 +129,7 @@ func newNode(t testing.TB, url, name string, kinds ...string) *node {
 
 func (n *node) config() membership.Config {
 	return membership.Config{
-		Name: n.name, Version: "v1", Labels: map[string]string{"zone": "a"},
+		Name: n.name, Version: "v1", Level: uint8(proto.MaxLevel), Labels: map[string]string{"zone": "a"},
 		Endpoint: n.end, Conn: n.conn, Prefix: hub.Prefix("default"), Logger: quiet(),
 		Kinds:    func() []string { n.mu.Lock(); defer n.mu.Unlock(); return n.kinds },
 		Load:     func() members.Load { return members.Load{InFlight: len(n.name)} },

@@ -54,12 +54,12 @@ type ledgerServer struct {
 	multiHub      bool      // other hubs may become the writer
 	authority     authorityRef
 
-	termEntry    []byte        // the first entry of this hub's latest term
-	appliedLevel atomic.Uint32 // a copy of the state's level
-	greet        atomic.Bool   // see showWriter
-	warnOfTraces sync.Once
-	faults       faults
-	stopRenewing func() // see Follow; nil while the hub does not renew leases by itself
+	termEntry     []byte        // the first entry of this hub's latest term
+	appliedLevel  atomic.Uint32 // a copy of the state's level
+	needsSnapshot atomic.Bool   // a copy of the state's NeedsSnapshot
+	greet         atomic.Bool   // see showWriter
+	faults        faults
+	stopRenewing  func() // see Follow; nil while the hub does not renew leases by itself
 
 	started  time.Time
 	provedAt atomic.Int64 // when the last stored round was cut, in ns after started; see lastProof
@@ -191,10 +191,16 @@ type replicaState struct {
 	server *ledgerServer
 }
 
+// publishLevel copies what other goroutines need to know of the state's level.
+func (s replicaState) publishLevel() {
+	s.server.needsSnapshot.Store(s.NeedsSnapshot())
+	s.server.appliedLevel.Store(uint32(s.Level()))
+}
+
 // Cut implements replica.State.
 func (s replicaState) Cut() replica.Release {
 	s.server.lastCut = time.Now()
-	s.server.appliedLevel.Store(uint32(s.Level()))
+	s.publishLevel()
 	if s.server.greet.Load() {
 		s.server.greet.Store(false)
 		s.Greet()
@@ -220,7 +226,7 @@ func (s replicaState) Lead(epoch uint64, base int64) {
 	s.server.endRenewing()
 	s.server.lastCut = time.Now()
 	s.server.greet.Store(false)
-	s.server.appliedLevel.Store(uint32(s.Level()))
+	s.publishLevel()
 	s.LeadSilently(epoch)
 	s.server.resetWorkers(s.Workers())
 	s.server.setRole(s.server.newTerm(epoch, base))
@@ -251,6 +257,9 @@ func (srv *ledgerServer) setRole(t *term) {
 		}
 	}
 }
+
+// conversionPoll is how often roleLoop asks hasConverted.
+const conversionPoll = 5 * time.Millisecond
 
 // roleLoop follows the hub's role. As the writer it subscribes to entries and calls lead, and
 // retries both until they succeed.
@@ -285,6 +294,11 @@ func (srv *ledgerServer) roleLoop() {
 			return
 		}
 		if retry = nil; t == nil {
+			continue
+		}
+
+		if t.converts && stop == nil && !srv.hasConverted() {
+			retry = time.After(conversionPoll)
 			continue
 		}
 
@@ -370,9 +384,7 @@ func (srv *ledgerServer) handleEntry(entry []byte) {
 	}
 	full := srv.disk.full
 	if !full { // else the session sends it again when there is room
-		if entry = srv.admitByLevel(&e, entry); entry != nil {
-			srv.submit(entry)
-		}
+		srv.submit(entry)
 	}
 	if p != nil && (full || srv.ledger.Stalled()) {
 		srv.renewLease(&e, full)

@@ -2,7 +2,7 @@ package hub_test
 
 import (
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,9 +14,11 @@ import (
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
-	"github.com/distgear/distgear/space"
 )
 
 // twoOfThree starts two hubs of three, and returns the configuration of the third. Until stopServer
@@ -50,11 +52,11 @@ func twoOfThree(t *testing.T) (urls string, third hub.Config, stopServer func())
 	return hubs[0].URL() + "," + hubs[1].URL(), config(2), stopServer
 }
 
-// beatAsFirstRelease sends the beats of a standby of the first release, until stop is called.
-func beatAsFirstRelease(t *testing.T, urls, name string) (stop func()) {
+// beatAtMinLevel sends the beats of a standby that understands only proto.MinLevel, until stop is called.
+func beatAtMinLevel(t *testing.T, urls, name string) (stop func()) {
 	conn, err := broker.Dial(within(t), broker.ConnConfig{URLs: urls, Logger: quiet()})
 	succeed(t, err)
-	beat := slices.Concat([]byte{'D', 'B', 1, 0}, make([]byte, 24), []byte(name))
+	beat := slices.Concat([]byte{'D', 'B', 1, byte(proto.MinLevel) << 2}, make([]byte, 24), []byte(name))
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var beating sync.WaitGroup
@@ -79,36 +81,68 @@ func awaitLedger(t *testing.T, n *distgear.Node, what string, ok func(shared.Led
 	return health
 }
 
-func TestLevel_RefusedUntilAllHubsKnowIt(t *testing.T) {
+func TestLevel_RisesWhenAllHubsKnowIt(t *testing.T) {
 	t.Parallel()
 	urls, third, stopServer := twoOfThree(t)
-	stopOldHub := beatAsFirstRelease(t, urls, third.Name)
+	stopOldHub := beatAtMinLevel(t, urls, third.Name)
 	n := joinHub(t, urls)
-	health := awaitLedger(t, n, "hub of level 1", func(l shared.LedgerInfo) bool { return l.HubLevels["h3"] == 1 })
+	health := awaitLedger(t, n, "the older hub", func(l shared.LedgerInfo) bool { return l.HubLevels["h3"] == int(proto.MinLevel) })
 	if !slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return f.Code == "level" && strings.Contains(f.Do, "upgrade hub h3") }) {
 		t.Errorf("doctor finds %+v", health.Findings)
 	}
-
-	counter, jobs := shared.NewCounter(n, "c"), space.New[int](n, "jobs")
-	useFeatures := func() []error {
-		_, err := jobs.Write(within(t), 1)
-		return []error{err, shared.Commit(within(t), n, counter.ThenAdd(1))}
-	}
-	for _, err := range slices.Concat(useFeatures(), useFeatures()) {
-		if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "upgrade hub h3 first") {
-			t.Errorf("beside a hub of level 1: %v", err)
-		}
-	}
-	if got, err := counter.Add(within(t), 10); got != 10 || err != nil {
-		t.Errorf("after the refused transactions the counter is %d: %v", got, err)
+	if health.Ledger.Level != int(proto.MinLevel) {
+		t.Errorf("beside the older hub, the level is %d", health.Ledger.Level)
 	}
 
 	stopOldHub()
 	stopServer()
 	startHub(t, third)
 	awaitLedger(t, n, "highest level", func(l shared.LedgerInfo) bool { return l.Level == int(proto.MaxLevel) })
-	succeed(t, useFeatures()...)
 }
+
+// A node of 0.5.0 or earlier states its level in its beats, and not when it joins.
+func TestLevel_HubRefusesOlderNodes(t *testing.T) {
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: testkit.TTL})
+	const remedy = "it is below feature level 11: build it with release 0.5.0"
+
+	cfg := newNode(t, h.URL(), "stating").config()
+	cfg.Level = uint8(proto.MinLevel - 1)
+	if _, err := membership.Open(within(t), cfg); err == nil || !strings.Contains(err.Error(), remedy) {
+		t.Errorf("a node that states its level: %v", err)
+	}
+
+	for _, level := range []proto.Level{0, proto.MinLevel - 1, proto.MinLevel} {
+		n := newNode(t, h.URL(), fmt.Sprint("level", level))
+		ask := func(kind string, request, reply any) {
+			in, err := json.Marshal(request)
+			succeed(t, err)
+			reports := make(reportChan, 1)
+			_, err = n.end.StartAtHub(&wire.Command{Kind: kind, Input: in}, testkit.Patience, reports)
+			succeed(t, err)
+			succeed(t, json.Unmarshal(testkit.Receive(t, kind, reports), reply))
+		}
+
+		life := uint64(n.end.ID())
+		join := membership.JoinRequest{Request: members.Request{Name: n.name, Life: life}, Protocol: membership.Protocol, Prefix: h.Prefix()}
+		var joined, again membership.JoinReply
+		var beat membership.BeatReply
+		ask(membership.KindJoin, join, &joined)
+		ask(membership.KindBeat, membership.BeatRequest{Life: life, Incarnation: joined.Member.Incarnation, Level: uint8(level)}, &beat)
+		ask(membership.KindJoin, join, &again)
+
+		isOld := level < proto.MinLevel
+		if joined.Member.State != members.Joining || (beat.State == members.Alive) == isOld ||
+			strings.Contains(beat.Reason, remedy) != isOld || strings.Contains(again.Refused, remedy) != isOld {
+			t.Errorf("level %d: join %+v, beat %+v, second join %+v", level, joined, beat, again)
+		}
+	}
+}
+
+// reportChan receives the payload of a report.
+type reportChan chan []byte
+
+func (c reportChan) Report(r wire.Report) { c <- slices.Clone(r.Payload) }
 
 func TestLevel_TwoOfThreeHubsAreEnough(t *testing.T) {
 	t.Parallel()
@@ -117,14 +151,14 @@ func TestLevel_TwoOfThreeHubsAreEnough(t *testing.T) {
 	n := joinHub(t, urls)
 	succeed(t, shared.Commit(within(t), n, shared.NewCounter(n, "c").ThenAdd(1)))
 
-	// The level does not rise further without the third hub. The snapshot keeps one of level 1 away.
-	awaitLedger(t, n, "snapshot at level 2", func(l shared.LedgerInfo) bool { return l.Level == 2 && l.Snapshot >= 0 })
+	// The level does not rise further without the third hub.
+	awaitLedger(t, n, "lowest level", func(l shared.LedgerInfo) bool { return l.Level == int(proto.MinLevel) })
 }
 
 func TestLevel_NeverFalls(t *testing.T) {
 	t.Parallel()
 	cfg := hub.Config{Listen: "127.0.0.1:0", Dir: t.TempDir(), Logger: quiet()}
-	for _, step := range []struct{ limit, want int }{{2, 2}, {2, 2}, {0, int(proto.MaxLevel)}} {
+	for _, step := range []struct{ limit, want int }{{11, 11}, {11, 11}, {0, int(proto.MaxLevel)}} {
 		cfg.MaxLevel = step.limit
 		h := startHub(t, cfg)
 		n := joinHub(t, h.URL())
@@ -133,7 +167,7 @@ func TestLevel_NeverFalls(t *testing.T) {
 		h.Close()
 	}
 
-	for limit, want := range map[int]string{2: fmt.Sprint("the cluster is at feature level ", int(proto.MaxLevel)), 1: "MaxLevel 1 is not between 2 and"} {
+	for limit, want := range map[int]string{11: fmt.Sprint("the cluster is at feature level ", int(proto.MaxLevel)), 10: "MaxLevel 10 is not between 11 and"} {
 		cfg.MaxLevel = limit
 		h, err := hub.Start(within(t), cfg)
 		if err == nil {

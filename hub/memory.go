@@ -271,8 +271,6 @@ func (g *memoryGuard) report(srv *ledgerServer, before memoryStage, limit int64)
 
 	var effect string
 	switch {
-	case proto.Level(srv.appliedLevel.Load()) < proto.LevelChecks && srv.ledger.Writer():
-		effect = fmt.Sprintf("it cannot refuse to grow below feature level %d", proto.LevelChecks)
 	case stage == memoryWarned:
 		effect = fmt.Sprintf("at %d %% it will refuse to store more", stageBegins[memoryShort])
 	case stage == memoryShort:

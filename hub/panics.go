@@ -74,7 +74,7 @@ func (srv *ledgerServer) handlePanic(p *replica.PanicError, inRound bool) (entry
 		srv.faults.pauseChecks()
 	}
 
-	if inRound && srv.state.Level() >= proto.LevelChecks {
+	if inRound && srv.state.Level() >= proto.MinLevel {
 		report.Culprit, report.Description = srv.state.Culprit()
 		srv.log.Error("the panic is reported to all hubs, which quarantine its cause if it recurs: see `distgear quarantine`", "cause", report.Description)
 		return proto.AppendPanic(nil, &report)
@@ -86,8 +86,6 @@ func (srv *ledgerServer) handlePanic(p *replica.PanicError, inRound bool) (entry
 		problem.Text, problem.Remedy = "it has found its state file damaged, and has built a new one from the log", "check the disk"
 	case p.Record != 0:
 		problem.Text = p.Error()
-	case inRound:
-		problem.Remedy = fmt.Sprintf("upgrade all hubs: below feature level %d, the cause cannot be quarantined", proto.LevelChecks)
 	}
 
 	srv.faults.mu.Lock()

@@ -77,23 +77,6 @@ func TestPauses_AreInSnapshots(t *testing.T) {
 	})
 }
 
-func TestPauses_NeedTheirLevelAsDeletionsDo(t *testing.T) {
-	t.Parallel()
-	ctx, n := t.Context(), joinTrips(t, startHub(t, hub.Config{Listen: "127.0.0.1:0", MaxLevel: int(proto.LevelChecks - 1)}))
-	expect.Result(t, expect.Raise(t, n, trip, 0, distgear.ID("t")))
-
-	_, err := n.Pause(ctx, pauseOfToll)
-	expect.Fail(t, err, distgear.ErrInvalid, "needs feature level 11")
-	_, err = n.RepairRuns(ctx, deleteAll, nil)
-	expect.Fail(t, err, distgear.ErrInvalid, "needs feature level 11")
-
-	// The ledger does not rely on the node's check.
-	runs := nodeapi.Of(n).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil)
-	_, err = runs.Do(ctx, proto.Op{Verb: proto.VerbTaskOperate, A: proto.OperatorDelete, Key: []byte("t")}, false)
-	expect.OK(t, err)
-	expect.FindRun(t, n, "t")
-}
-
 func TestPauses_NameOwnersThatWouldIgnoreThem(t *testing.T) {
 	t.Parallel()
 	ctx, h := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"})

@@ -62,7 +62,7 @@ func checkClaim(id rights.Identity, claim string) error {
 	case isUploader(claim) && !id.May(rights.Upload):
 		return errors.New("it lacks the right upload")
 	case claim == "":
-		return errors.New("it lacks the right hub, which hubs, and backups and nodes of older releases need")
+		return errors.New("it lacks the right hub, which hubs need")
 	case claim == transport.HubName:
 		return errors.New("only a hub may have this name")
 	case !isProgram(claim) && !isPoolClient(claim) && !id.MayBe(claim):
@@ -96,7 +96,7 @@ func (p *policy) Readable(s *broker.Sender) []string {
 		return append(subjects, ledger.ProgramAnswerSubject(p.prefix, s.Life))
 	}
 	own := transport.Subject(p.prefix, transport.ID(s.Life))
-	return append(subjects, own, own+".>", membership.ViewSubject(p.prefix), membership.UpdateSubject(p.prefix))
+	return append(subjects, own, own+".>", membership.UpdateSubject(p.prefix))
 }
 
 // MayUsePairs implements broker.Policy.

@@ -380,7 +380,7 @@ func TestRights_NodeSpeaksOnlyForItself(t *testing.T) {
 	expectDropped(program, toOther, wire.AppendHeader(nil, program.Life(), proto.ProgramPrefix+"p"))
 	for _, c := range []*broker.Conn{own, program} {
 		expectDropped(c, entries, proto.AppendEntry(nil, &proto.Entry{Type: proto.EntryExpire, Session: machine.Session(otherSession)}))
-		for _, subject := range []string{membership.ViewSubject(prefix), otherFrames, toOther + ".1.1", prefix + ".log", prefix + ".log.beat", "$JS.API.INFO"} {
+		for _, subject := range []string{membership.HubSubject(prefix), otherFrames, toOther + ".1.1", prefix + ".log", prefix + ".log.beat", "$JS.API.INFO"} {
 			expectDropped(c, subject, header)
 		}
 	}

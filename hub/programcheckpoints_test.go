@@ -2,13 +2,10 @@ package hub_test
 
 import (
 	"bytes"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -20,9 +17,6 @@ import (
 func exerciseCheckpoints(t *testing.T, run relay.Config, disturb func()) {
 	t.Helper()
 	home, member := attachPair(t, run, run)
-	if why := home.WhyNoCheckpoints(); why != "" {
-		t.Fatal(why)
-	}
 
 	frames := bytes.Repeat([]byte("frames!!"), program.Window/7)
 	member.Send(protocol.Message{Kind: protocol.Commit, Seen: []protocol.Goroutine{{ID: 7}}})
@@ -54,18 +48,4 @@ func TestProgramCheckpoints_OutliveATakeOver(t *testing.T) {
 	hubs := threeHubs(t)
 	run := relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL(), Name: "render", Build: "one", Durable: true, TTL: 3 * testkit.TTL}
 	exerciseCheckpoints(t, run, func() { hubs[max(slices.IndexFunc(hubs, (*hub.Hub).Writer), 0)].Close() })
-}
-
-func TestProgramCheckpoints_NeedTheirLevelToBeDurable(t *testing.T) {
-	t.Parallel()
-	h := newProgramHub(t, true)
-	h.Close()
-	h.cfg.Dir, h.cfg.MaxLevel = filepath.Join(filepath.Dir(h.cfg.Dir), "lower"), int(proto.LevelCheckpoints-1)
-	h.start(t)
-
-	if why := attachProcess(t, h.run).WhyNoCheckpoints(); !strings.Contains(why, "feature level 6") {
-		t.Errorf("a durable run below the level: %q", why)
-	}
-	h.run.Name, h.run.Durable = "in memory", false
-	exerciseCheckpoints(t, h.run, func() {})
 }

@@ -14,14 +14,12 @@ import (
 
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/program"
 	"github.com/distgear/distgear/internal/machine/program/heap/heaptest"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/woven/protocol"
 	"github.com/distgear/distgear/internal/woven/protocol/protocoltest"
-	"github.com/distgear/distgear/shared"
 )
 
 // textRoot is the only object of the states in this file. The first copy makes it.
@@ -285,49 +283,6 @@ func TestCopiesState_ABrokenLeaseIsReported(t *testing.T) {
 			c.expectResult(t, protocol.ExitFatal, "may have been stale", relay.ErrFenced)
 		})
 	}
-}
-
-func TestCopiesState_NeedsItsLevel(t *testing.T) {
-	t.Parallel()
-	dir, h := t.TempDir(), newProgramHub(t, false)
-	h.Close()
-	h.cfg.Dir, h.cfg.MaxLevel = dir, int(proto.LevelCopies-1)
-	h.start(t)
-	expectRefusalOf(t, h.run, relay.Copy, "feature level 5")
-}
-
-func TestCopiesState_RolesNeedTheirLevel(t *testing.T) {
-	t.Parallel()
-	dir, h := t.TempDir(), newProgramHub(t, false)
-	h.Close()
-	h.cfg.Dir, h.cfg.MaxLevel = dir, int(proto.LevelDeploys-1)
-	h.start(t)
-	joinText(t, h.run)
-
-	h.run.Roles = "active: one"
-	expectRefusalOf(t, h.run, relay.Copy, "active: one needs feature level 8")
-}
-
-func TestCopiesState_HiddenFieldsNeedTheirLevel(t *testing.T) {
-	t.Parallel()
-	const remedy = "--max-level; or take hidden: out of distgear.yaml"
-	lower := int(proto.LevelStateTools - 1)
-
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", MaxLevel: lower, Logger: quiet()})
-	run := relay.Config{Hub: h.URL(), Name: "vault", Build: "one", TTL: 3 * testkit.TTL}
-	joinText(t, run)
-	run.Hides = true
-	expectRefusalOf(t, run, relay.Copy, remedy)
-
-	// The hub that answers knows the level, and the one that is away may not.
-	urls, third, stopServer := twoOfThree(t)
-	stopServer()
-	run.Hub = urls
-	expectRefusalOf(t, run, relay.Copy, "so that the level can rise; or take hidden: out of distgear.yaml")
-
-	startHub(t, third)
-	awaitLedger(t, joinHub(t, urls), "the level", func(l shared.LedgerInfo) bool { return l.Level > lower })
-	joinText(t, run)
 }
 
 // BenchmarkCopiesState_Commit measures the way of a commit to the disk and back, for so many requests at once.

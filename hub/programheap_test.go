@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -118,29 +117,4 @@ func TestProgramHeap_IsInABackup(t *testing.T) {
 	})
 	home.Close()
 	member.Close()
-}
-
-func TestProgramHeap_NeedsItsLevel(t *testing.T) {
-	t.Parallel()
-	h := newProgramHub(t, true)
-	h.Close()
-	h.cfg.Dir, h.cfg.MaxLevel = filepath.Join(filepath.Dir(h.cfg.Dir), "lower"), int(proto.LevelHeap-1)
-	h.start(t)
-
-	_, conn := protocoltest.Pipe(t)
-	if _, err := relay.Attach(t.Context(), h.run, conn); !errors.Is(err, relay.ErrRefused) || !strings.Contains(err.Error(), "--max-level") {
-		t.Errorf("a durable run below its level: %v", err)
-	}
-	inMemory, older := h.run, h.run
-	inMemory.Name, inMemory.Durable = "in memory", false
-	attachProcess(t, inMemory).Close()
-
-	older.Name, older.WithoutHeap = "older", true
-	home, member := attachPair(t, older, older)
-	exchangeCommits(t, home, member, 1, func() {
-		h.Close()
-		h.cfg.MaxLevel = 0
-		h.start(t)
-	})
-	attachProcess(t, h.run)
 }

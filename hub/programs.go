@@ -9,7 +9,6 @@ import (
 	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/hub/programhub"
 	"github.com/distgear/distgear/internal/ledger/fsm"
-	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
@@ -47,16 +46,11 @@ type programLedger struct {
 	hasDir bool
 }
 
-func (l programLedger) Writer() bool       { return l.srv.ledger.Writer() }
-func (l programLedger) OutlivesHub() bool  { return l.srv.multiHub || l.hasDir }
-func (l programLedger) Level() proto.Level { return proto.Level(l.srv.appliedLevel.Load()) }
+func (l programLedger) Writer() bool      { return l.srv.ledger.Writer() }
+func (l programLedger) OutlivesHub() bool { return l.srv.multiHub || l.hasDir }
 
 func (l programLedger) Visit(ctx context.Context, visit func(*fsm.State)) error {
 	return l.srv.ledger.Do(ctx, func() { visit(l.srv.state) })
-}
-
-func (l programLedger) CheckLevel(needed proto.Level, what string) (refusal string, decided bool) {
-	return l.srv.checkLevel(needed, what)
 }
 
 func (l programLedger) FileBytes() int64 {

@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -9,10 +8,6 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/ledger"
-	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testnats"
@@ -79,37 +74,6 @@ func TestProgramStore_DurableOutlivesRestarts(t *testing.T) {
 		h.start(t)
 		home.Ask(protocoltest.Request([]byte{protocol.StoreWrite, protocol.StoreDrop}, "map:"), protocol.StoreDone)
 	})
-}
-
-func TestProgramStore_AtAnOlderHub(t *testing.T) {
-	t.Setenv("DISTGEAR_PAGE_DIR", t.TempDir())
-	h := newProgramHub(t, false)
-	conn, err := broker.Dial(t.Context(), broker.ConnConfig{URLs: h.cfg.Listen, Token: h.cfg.Token, Logger: quiet()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-
-	// The answer of an older hub. As there, a Store or Report in the session would end the run.
-	h.run.Cluster = "older"
-	_, err = conn.Subscribe(ledger.ProgramQuerySubject(hub.Prefix("older")), func(data []byte) {
-		var query proto.ProgramQuery
-		_ = json.Unmarshal(data, &query)
-		_ = conn.Publish(ledger.ProgramAnswerSubject(hub.Prefix("older"), query.ID), []byte(`{"prefix":"dg.default","ttl":3000}`))
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	_, link := protocoltest.Pipe(t)
-	if _, err := relay.Attach(t.Context(), h.run, link); err == nil || !strings.Contains(err.Error(), "upgrade the hubs") {
-		t.Errorf("a build that needs a heap: %v", err)
-	}
-
-	h.run.WithoutHeap = true
-	home := attachHome(t, h.run)
-	home.Send(protocol.Message{Kind: protocol.Report, Body: new(protocol.Usage).Append(nil)})
-	exerciseStore(home, 1, home.Sync)
 }
 
 func TestPrograms_AreListedWithTheirUsage(t *testing.T) {

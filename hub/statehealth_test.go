@@ -110,7 +110,7 @@ func (w *ward) join(state string) *textCopy {
 // standBy adds a copy of a build with active: one.
 func (w *ward) standBy(state string) relayed {
 	run := w.configOf(state)
-	run.Role, run.Roles, run.OneActive = relay.Copy, "active: one", true
+	run.Role, run.OneActive = relay.Copy, true
 
 	peer, conn := protocoltest.Pipe(w.t)
 	go func() { _, _ = io.Copy(io.Discard, peer.Conn) }() // until the relay closes the pipe

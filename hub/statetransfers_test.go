@@ -211,15 +211,6 @@ func anImportGivesUpWithoutRoom(t *testing.T) {
 	awaitNoState(t, n, "large")
 }
 
-func TestTransfers_AnImportNeedsItsFeatureLevel(t *testing.T) {
-	t.Parallel()
-	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", Dir: t.TempDir(), MaxLevel: int(proto.LevelStateTools) - 1})
-	n := joinAsOperator(t, relay.Config{Hub: h.URL()})
-	if _, err := beginTransfer(t, n, status.BeginImport, "notes"); err == nil || !strings.Contains(err.Text, "needs feature level 10") {
-		t.Errorf("got %v", err)
-	}
-}
-
 func anImportIsAtAllThreeHubs(t *testing.T) {
 	hubs := threeHubs(t)
 	n := joinAsOperator(t, relay.Config{Hub: hubs[0].URL() + "," + hubs[1].URL() + "," + hubs[2].URL()})

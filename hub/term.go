@@ -22,6 +22,7 @@ type term struct {
 	roster   *members.Roster // the members when the term begins
 	sessions []fsm.SessionInfo
 	multiHub bool          // another hub may take over
+	converts bool          // nodes must wait: see hasConverted
 	server   *ledgerServer // nil without a ledger
 
 	isUnstored bool // see membership.Stamp.Unstored
@@ -91,11 +92,16 @@ func (srv *ledgerServer) newTerm(epoch uint64, base int64) *term {
 	level, began := srv.beginHistory(base)
 	srv.termEntry = proto.AppendCluster(nil, level, began)
 
-	// Epochs begin again where a restored log ends, so the number has the clock too if it may.
+	// Epochs begin again where a restored log ends, so the number has the clock too.
 	t := &term{
 		number: uint64(max(base, began))<<22 | epoch&(1<<22-1), ledgerID: uint64(base) << 22, multiHub: srv.multiHub,
 		began:  max(srv.state.Now(), base),
 		roster: srv.state.Roster(), sessions: srv.state.Sessions(), server: srv,
+		converts: srv.state.Level() < proto.MinLevel && (srv.multiHub || srv.state.NeedsSnapshot()),
+	}
+
+	if t.converts && srv.state.NeedsSnapshot() {
+		srv.log.Info("converting the ledger of an earlier release; nodes wait for that", "from", int(srv.state.Level()), "to", int(level))
 	}
 
 	srv.rosterVersion = t.roster.Version()

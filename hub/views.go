@@ -63,8 +63,16 @@ func (v *firstViews) expire(before time.Time) {
 	v.encoded = nil
 }
 
+// viewPart is the whole view, or the changes since the version that was asked for.
+type viewPart struct {
+	Version uint64
+	Members []members.Member
+	Partial bool // Changes is set instead of Members
+	Changes []members.Changed
+}
+
 // changes returns the stored changes after q.Since. Partial is false if they are not available.
-func (a *authority) changes(q membership.ViewRequest) (r membership.ViewReply) {
+func (a *authority) changes(q membership.ViewRequest) (r viewPart) {
 	r.Version = a.roster.Version()
 	if q.Hub == a.term.ledgerID && q.Since != 0 {
 		r.Changes, r.Partial = a.roster.Since(q.Since)
@@ -76,7 +84,7 @@ func (a *authority) changes(q membership.ViewRequest) (r membership.ViewReply) {
 }
 
 // view returns the changes after q.Since or, if they are not available, all members.
-func (a *authority) view(q membership.ViewRequest) membership.ViewReply {
+func (a *authority) view(q membership.ViewRequest) viewPart {
 	r := a.changes(q)
 	if r.Partial {
 		return r
@@ -89,7 +97,7 @@ func (a *authority) view(q membership.ViewRequest) membership.ViewReply {
 	return r
 }
 
-func (a *authority) encodeView(r membership.ViewReply) []byte {
+func (a *authority) encodeView(r viewPart) []byte {
 	u := membership.Update{Hub: a.term.ledgerID, Term: a.term.number, Version: r.Version, Whole: !r.Partial}
 	for i := range r.Changes {
 		c := &r.Changes[i]

@@ -20,10 +20,11 @@ func TestHealth_Findings(t *testing.T) {
 		"trouble no-standby": func(s *ledger.HubStatus) { s.Ledger.Trouble, s.Ledger.Standbys = "no quorum", 0 },
 		"no-standby":         func(s *ledger.HubStatus) { s.Ledger.Standbys = 1 },
 		"behind":             func(s *ledger.HubStatus) { s.Ledger.Behind = []string{"h3"} },
-		"level":              func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels[2].Level = 0, 1 },
-		"level memory":       func(s *ledger.HubStatus) { s.Ledger.Level, s.Ledger.HubLevels, s.Ledger.Tier = 0, nil, "memory" },
+		"level": func(s *ledger.HubStatus) {
+			s.Ledger.Level, s.Ledger.HubLevels[2].Level = proto.MinLevel, proto.MinLevel
+		},
 		"one-hub level": func(s *ledger.HubStatus) {
-			s.Peers, s.Ledger.Level, s.Ledger.HubLevels = 0, 6, []ledger.HubLevel{{Name: "h", Level: 6}}
+			s.Peers, s.Ledger.Level, s.Ledger.HubLevels = 0, proto.MinLevel, []ledger.HubLevel{{Name: "h", Level: proto.MinLevel}}
 			s.Ledger.Standbys = 0
 		},
 		"directory": func(s *ledger.HubStatus) {

@@ -225,14 +225,14 @@ func (o *Object) exchange(ctx context.Context, of machine.Session, op proto.Op, 
 		return a, errors.Join(context.Cause(ctx), ErrLost)
 	case lost:
 		return a, ErrLost
-	case isAboveLevel(a.Code, a.Aux):
+	case isRefusal(a.Code, a.Aux):
 		if op.Verb == proto.VerbOpen {
 			o.forgetOpen(of)
 		}
 		if proto.RefusedUnder(a.Code, a.Num, a.Aux) != proto.MemoryAmple {
 			return Answer{}, &NoMemoryError{ErrOverloaded}
 		}
-		return Answer{}, &LevelError{a.Key}
+		return Answer{}, &RefusalError{a.Key}
 	case cancelled && a.Code == machine.Refused: // it was abandoned before anything was done
 		return a, context.Cause(ctx)
 	case mode == cancellable && a.Code == machine.Refused && o.c.settling.Load(): // likewise, by Settle
@@ -337,7 +337,7 @@ func (w *call) Output(o *proto.Output) (done bool) {
 		return w.returnItems(o)
 	}
 
-	if w.into != nil && !isAboveLevel(o.Code, o.Aux) {
+	if w.into != nil && !isRefusal(o.Code, o.Aux) {
 		w.answer.Code = o.Code
 		if !w.into.Collect(w.of, o) {
 			return false

@@ -233,20 +233,12 @@ func (o *Object) sendOpen(ctx context.Context, in machine.Session, diskFull <-ch
 		return errTooManyObjects
 	}
 
-	lock := o.c.sendLock()
-	lock.Lock()
-	sentBefore := o.openSentIn == in
-	lock.Unlock()
-
 	op := proto.Op{Verb: proto.VerbOpen, A: uint64(o.kind), B: o.param, Key: []byte(o.name)}
 	a, err := o.doIn(ctx, in, op, once, nil, diskFull)
 	if err != nil {
 		return err
 	}
 	alreadyOpen := a.Code == machine.Invalid && a.Num == 0 // a kind in Num would be that of the other object
-	if alreadyOpen && !sentBefore && o.kind.Level() > proto.LevelFirst && o.c.alone == nil {
-		return o.abandonOpen(in)
-	}
 	if a.Code != machine.OK && !alreadyOpen {
 		return o.kindError(&a)
 	}

@@ -48,9 +48,7 @@ func (c *Client) receive(s *session, data []byte) {
 		return
 	}
 
-	if f.Epoch == 0 { // the frame does not come from the log
-		s.noteRefusal(&f)
-	} else if f.Applied < s.applied {
+	if f.Epoch != 0 && f.Applied < s.applied { // without an epoch, the frame does not come from the log
 		// An earlier writer's frame may be late. A later writer that lacks what was confirmed has
 		// another history. Neither may renew the lease.
 		restored := f.Epoch > s.epoch
@@ -146,9 +144,6 @@ func (c *Client) deliver(s *session, f *proto.Frame) {
 		}
 		s.received = n
 		r := s.receivers[o.Req]
-		if len(s.refusals) > 0 {
-			s.explainRefusal(&o)
-		}
 		c.mu.Unlock()
 
 		if o.Req == 0 {

@@ -33,9 +33,6 @@ type session struct {
 	progressAt       int64    // when the ledger last confirmed something, or all was sent again
 	resends          int      // since it last confirmed something
 
-	// refusals has, by the number of an operation, why the hub will answer it Invalid.
-	refusals map[uint64]string
-
 	// Outputs are numbered from 1.
 	received     uint64 // the last one that was delivered
 	latest       uint64 // the last one that exists, as far as the hub has said

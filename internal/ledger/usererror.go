@@ -22,7 +22,7 @@ type Wording struct {
 // a sentinel of package fault. Other errors, and nil, are returned as they are.
 func UserError(err error, w Wording) error {
 	kind, mismatch := errors.AsType[*KindError](err)
-	_, aboveLevel := errors.AsType[*LevelError](err)
+	_, isRefused := errors.AsType[*RefusalError](err)
 	switch {
 	case mismatch:
 		if w.Mismatch != nil {
@@ -48,7 +48,7 @@ func UserError(err error, w Wording) error {
 		}
 		return fmt.Errorf("%w: %s: more than %d bytes", fault.ErrInvalid, w.Subject, MaxOpSize)
 
-	case aboveLevel, errors.Is(err, errTooManyObjects):
+	case isRefused, errors.Is(err, errTooManyObjects):
 		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, w.Subject, err)
 
 	case errors.Is(err, ErrNoAnswer):

@@ -67,13 +67,6 @@ type Ledger interface {
 	// Unlike Visit, it does not wait while the ledger is busy.
 	MayHaveProgram(name string) bool
 
-	// Level returns the cluster's feature level.
-	Level() proto.Level
-
-	// CheckLevel returns why the cluster's level rules out what, or "" if it does not. It reports
-	// false while the level is about to change.
-	CheckLevel(needed proto.Level, what string) (refusal string, decided bool)
-
 	// FileBytes returns the size of the state's file. It may be called only within Visit.
 	FileBytes() int64
 }

@@ -8,6 +8,7 @@ package programhub
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
@@ -86,15 +87,12 @@ func (srv *Server) answerLedgerQueries() {
 }
 
 func (srv *Server) answerQuery(query proto.ProgramQuery, stored Ledger, found ledgerProgram) {
-	if answer, decided := srv.locate(query, stored, found); decided {
-		data, _ := json.Marshal(answer)                                                      // strings and a number
-		_ = srv.host.Conn().Publish(ledger.ProgramAnswerSubject(srv.prefix, query.ID), data) // the relay asks again
-	}
+	data, _ := json.Marshal(srv.locate(query, stored, found))                            // strings and a number
+	_ = srv.host.Conn().Publish(ledger.ProgramAnswerSubject(srv.prefix, query.ID), data) // the relay asks again
 }
 
-// locate returns the answer to a query, and reports false while the cluster's level leaves it open. stored is nil
-// for a hub without a ledger.
-func (srv *Server) locate(query proto.ProgramQuery, stored Ledger, found ledgerProgram) (answer proto.ProgramAnswer, ok bool) {
+// locate returns the answer to a query. stored is nil for a hub without a ledger.
+func (srv *Server) locate(query proto.ProgramQuery, stored Ledger, found ledgerProgram) (answer proto.ProgramAnswer) {
 	answer.NoRoom = srv.lackOfRoom(found.load)
 
 	srv.mu.Lock()
@@ -112,59 +110,29 @@ func (srv *Server) locate(query proto.ProgramQuery, stored Ledger, found ledgerP
 	srv.recordMu.Unlock()
 
 	answer.TTL, answer.Level = uint64(srv.cfg.TTL.Milliseconds()), srv.cfg.Level
-	answer.Store, answer.Status, answer.Heap, answer.Copies, answer.Lobbies = true, true, true, true, true
-	answer.Checkpoints, answer.Roles = query.Checkpoints, query.Roles != ""
+	answer.Capabilities = proto.AllCapabilities()
 	outlivesHub := isDurable(stored)
 	switch {
+	case !query.Heap:
+		answer.Refusal = fmt.Sprintf("its build is below feature level %d: build it with release %s of DistGear or a later one", proto.MinLevel, proto.MinRelease)
 	case query.Copy && (found.isRun || inMemory) && !isState:
 		answer.Refusal = program.NameHasHome
 	case query.Copy && outlivesHub:
 		answer.Prefix, answer.Durable = srv.prefix, true
-		switch {
-		case query.Hides:
-			if answer.Refusal, ok = stored.CheckLevel(proto.LevelStateTools, "hidden:"); answer.Refusal != "" {
-				answer.Refusal += proto.RemedyForHiding
-			}
-		case answer.Roles:
-			answer.Refusal, ok = stored.CheckLevel(proto.LevelDeploys, query.Roles[:min(len(query.Roles), 100)])
-		default:
-			answer.Refusal, ok = stored.CheckLevel(proto.LevelCopies, "the state of copies")
-		}
-		answer.StateTools = stored.Level() >= proto.LevelStateTools // a copy is only slower without
-		return answer, ok
 	case query.Copy:
-		answer.Prefix, answer.StateTools = srv.memoryPrefix, true
+		answer.Prefix = srv.memoryPrefix
 	case isState:
 		answer.Refusal = program.NameHasState
 	case !query.Durable && found.isRun:
 		answer.Refusal = "its other processes are durable, and this one is not; start all of them alike"
 	case !query.Durable:
-		answer.Prefix, answer.Notices, answer.LazyResults = srv.memoryPrefix, true, true // no other hub ever sees this run
+		answer.Prefix = srv.memoryPrefix
 	case inMemory:
 		answer.Refusal = "this process is durable, and its other processes are not; start all of them alike"
 	case !outlivesHub:
 		answer.Refusal = "it is to be durable, and nothing outlives this hub; give the hub a directory, peers, or a NATS with JetStream"
-	case query.Heap:
-		answer.Prefix = srv.prefix
-		ok = checkLevelsOfRun(stored, &answer)
-		return answer, ok
 	default:
 		answer.Prefix = srv.prefix
 	}
-	return answer, true
-}
-
-// checkLevelsOfRun adds to an answer what the cluster's level denies a durable run with a heap, and reports
-// whether that is decided.
-func checkLevelsOfRun(stored Ledger, answer *proto.ProgramAnswer) (decided bool) {
-	if answer.Refusal, decided = stored.CheckLevel(proto.LevelHeap, "a durable run of this build"); answer.Refusal != "" {
-		answer.Refusal += "; a run that is not durable works now"
-	} else if decided && answer.Checkpoints {
-		answer.NoCheckpoints, decided = stored.CheckLevel(proto.LevelCheckpoints, "in a durable run it")
-	}
-
-	// A run without these is only slower, so the answer does not wait for their levels.
-	answer.Notices = stored.Level() >= proto.LevelDeploys
-	answer.LazyResults = stored.Level() >= proto.LevelChecks
-	return decided
+	return answer
 }

@@ -165,19 +165,7 @@ func (w *importWriter) locate() error {
 	}
 
 	stored, _ := srv.host.Ledger()
-	for w.durable = isDurable(stored); w.durable; {
-		if reason, decided := stored.CheckLevel(proto.LevelStateTools, "the import of a state"); reason != "" {
-			return status.StateErrorf(status.Conflict, "%s", reason)
-		} else if decided {
-			break
-		}
-
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			return errors.New("the hubs have yet to agree on their feature level")
-		}
-	}
+	w.durable = isDurable(stored)
 	return nil
 }
 

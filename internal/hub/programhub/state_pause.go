@@ -98,13 +98,6 @@ func (c *changer) findLedger(ctx context.Context) error {
 	}
 
 	c.prefix = c.srv.prefix
-	stored, _ := c.srv.host.Ledger()
-	switch refusal, isDecided := stored.CheckLevel(proto.LevelStateTools, "a change of a state"); {
-	case refusal != "":
-		return status.StateErrorf(status.Conflict, "%s", refusal)
-	case !isDecided:
-		return errors.New("the hubs are just agreeing on their feature level; try again")
-	}
 	return nil
 }
 
@@ -309,8 +302,8 @@ func (c *changer) explain(pause coordinator.Pause) error {
 	case obstacle.Text != "":
 		return c.refuse(fmt.Sprintf("%s has not paused: %s. Try again, or stop that copy", c.nameCopies([]uint32{pause.GivenUpBy}), obstacle.Text))
 	case len(pause.Awaited) > 0:
-		return c.refuse("no response has come from " + c.nameCopies(pause.Awaited) + ". Such a copy is frozen or cut off, and is lost when its lease is over; " +
-			"or an earlier release of DistGear has built it. Try again, or stop it")
+		return c.refuse("no response has come from " + c.nameCopies(pause.Awaited) + ". Such a copy is frozen or cut off, and is lost when its lease is over. " +
+			"Try again, or stop it")
 	}
 	return c.refuse("its copies do not wait as long as the hub needs for the change; try again when the hub is less busy")
 }

@@ -19,7 +19,7 @@ type historyState struct {
 	numberFloor uint64      // numberFloorAt(termBegan)
 	erasure     proto.Erasure
 
-	levelSaved bool // a complete snapshot has the level; not replicated
+	hasOldHistory bool // see NeedsSnapshot; not replicated
 }
 
 // An object may use 1<<numberBits numbers for each ms of a term. Counted from numberEra, the numbers
@@ -53,10 +53,9 @@ func (s *State) TermBegan() int64 { return s.termBegan }
 // Now returns the ledger time of the last entry, in ms.
 func (s *State) Now() int64 { return s.now }
 
-// NeedsSnapshot reports whether only a snapshot would keep older hubs away from this log. Hubs of
-// proto.LevelFirst read all records of proto.LevelTransactions, but refuse its snapshots. Higher
-// levels are marked in each record.
-func (s *State) NeedsSnapshot() bool { return s.level == proto.LevelTransactions && !s.levelSaved }
+// NeedsSnapshot reports whether the state has come from an entry or a snapshot below proto.MinLevel, and no snapshot
+// at that level has replaced those yet. Once one has, no start needs the old rules again.
+func (s *State) NeedsSnapshot() bool { return s.hasOldHistory }
 
 // applyCluster applies the extension of an EntryCluster or of a snapshot. Neither the level nor a
 // number ever falls.

@@ -50,7 +50,7 @@ func TestHistory_NumbersFollowTheClock(t *testing.T) {
 			w.Apply(3, opening(7))
 			w.Apply(4, entry(7, 1, 0, numberedOps()...))
 			revision, task := w.names["m"].floor(), w.names["x"].floor()
-			if w.Level() != c.level || w.NeedsSnapshot() || revision != task || task < c.least || task > c.most {
+			if w.Level() != c.level || revision != task || task < c.least || task > c.most {
 				t.Errorf("%+v: level %d, revision %d, task %d", c, w.Level(), revision, task)
 			}
 		}
@@ -68,4 +68,28 @@ func TestHistory_UnknownOutputsEndASession(t *testing.T) {
 			t.Errorf("level %d: %d sessions, want %d", level, got, want)
 		}
 	}
+}
+
+func TestNeedsSnapshot_UntilOneReplacesTheOldHistory(t *testing.T) {
+	expect := func(what string, w *world, want bool) {
+		t.Helper()
+		if got := w.NeedsSnapshot(); got != want {
+			t.Errorf("%s: NeedsSnapshot = %t, want %t", what, got, want)
+		}
+	}
+
+	w := newWorld()
+	w.Apply(1, proto.AppendCluster(nil, proto.MinLevel, 0))
+	w.Apply(2, opening(7))
+	expect("a log that begins at the lowest level", w, false)
+
+	w = newWorld()
+	w.Apply(1, opening(7))
+	expect("an old log", w, true)
+	w = throughSnapshot(t, w)
+	expect("an old snapshot", w, true)
+	w.Apply(2, proto.AppendCluster(nil, proto.MinLevel, 0))
+	expect("an old snapshot and the new level", w, true)
+	expect("the state from a new snapshot", throughSnapshot(t, w), false)
+	expect("the state that has written it", w, false)
 }

@@ -79,7 +79,7 @@ type snapshot struct {
 	frozen      []frozen // not yet completely written
 	numLarge    uint64
 	bulk        int64 // bulkBytes at the beginning
-	savesLevel  bool  // a level was logged before the beginning
+	isOld       bool  // the level was below proto.MinLevel at the beginning
 	ended       bool
 }
 
@@ -106,7 +106,7 @@ func (s *State) beginSnapshot(d *digest) *snapshot {
 	s.endPreparation()
 
 	s.gen++
-	x := &snapshot{State: s, digest: d, bulk: s.bulkBytes(), savesLevel: s.level != 0}
+	x := &snapshot{State: s, digest: d, bulk: s.bulkBytes(), isOld: s.level < proto.MinLevel}
 	if d == nil {
 		x.out = []byte{snapshotVersion}
 	}
@@ -187,7 +187,7 @@ func (x *snapshot) writeNext(size int) {
 		}
 		b := binary.AppendUvarint(x.begin(recEnd), x.sessions)
 		x.end(binary.AppendUvarint(b, x.objects))
-		x.peakBytes, x.levelSaved = x.bulk, x.savesLevel
+		x.peakBytes, x.hasOldHistory = x.bulk, x.isOld
 	}
 }
 
@@ -436,6 +436,7 @@ func (s *State) Restore(parts iter.Seq[[]byte]) error {
 		s.reset()
 	}
 	s.peakBytes, s.lacksOutput = s.bulkBytes(), true
+	s.hasOldHistory = err == nil && s.level < proto.MinLevel
 	return err
 }
 
@@ -589,7 +590,6 @@ func (x *restorer) readHead(r *binenc.Reader) error {
 	}
 	x.setLevel(proto.Level(x.floors[0])) // see writeHead
 	x.floors[0] = 0
-	x.levelSaved = x.level != 0
 	return x.roster.Restore(r.Bytes())
 }
 

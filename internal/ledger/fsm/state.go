@@ -273,6 +273,9 @@ func (s *State) Do(op *proto.Op) {
 func (s *State) Apply(now int64, entry []byte) {
 	s.unapplied = 0
 	s.applyEntry(now, entry)
+	if s.level < proto.MinLevel && len(entry) > 0 {
+		s.hasOldHistory = true
+	}
 
 	if ses := s.evicted; ses != nil {
 		s.evicted = nil

@@ -22,8 +22,8 @@ const (
 	TagLevel       = 1 + iota // EntryCluster, snapshots: the cluster's Level
 	TagTermBegan              // EntryCluster, snapshots: when the writer's term began, in ms since 1970
 	TagStored                 // entries of a session: the highest Stamp that the session knows to be in the log
-	TagRefused                // frames: a request that is answered Invalid because it is above the cluster's level
-	TagReason                 // frames: the reason for that, for people
+	_                         // was used in frames only
+	_                         // likewise
 	TagRoom                   // EntryCluster, snapshots: a Room
 	TagKinds                  // snapshots: the kinds that members have ever handled, each with its length
 	TagSizes                  // snapshots: an object's name, and the sessions that have asked for less than its size, each with its size

@@ -46,21 +46,8 @@ const (
 	MaxLevel = LevelStrict
 )
 
-// Level returns the level from which hubs know a kind.
-func (k Kind) Level() Level {
-	if k >= KindProgram {
-		return LevelTransactions
-	}
-	return LevelFirst
-}
-
-// Kind returns the kind of object that an operation is for or opens; 0: any.
-func (o *Op) Kind() Kind {
-	if o.Verb == VerbOpen {
-		return Kind(o.A)
-	}
-	return o.Verb.Kind()
-}
+// MinRelease is the first release that has MinLevel, for messages.
+const MinRelease = "0.5.0"
 
 // AppendCluster appends an EntryCluster. With a termBegan of 0 it only raises the level.
 func AppendCluster(b []byte, level Level, termBegan int64) []byte {
@@ -82,27 +69,13 @@ func AppendRoom(b []byte, verdict Room) []byte {
 	return binenc.AppendUintField(AppendEntry(b, &Entry{Type: EntryCluster, Session: NoSession}), TagRoom, uint64(verdict))
 }
 
-// AppendRefusal appends a frame that says why a request will be answered Invalid. The frame confirms
-// nothing, so an older node ignores it.
-func AppendRefusal(b []byte, req uint64, reason string) []byte {
-	b = AppendFrame(b, &Frame{Type: FrameOutputs, First: 1})
-	return AppendTrailer(b, binenc.AppendField(binenc.AppendUintField(nil, TagRefused, req), TagReason, reason))
-}
-
-// Refusal returns the request and the reason of a frame from AppendRefusal. req is 0 for other frames.
-func (f *Frame) Refusal() (req uint64, reason string) {
-	extension := f.Extension()
-	text, _ := binenc.Field(extension, TagReason)
-	return binenc.UintField(extension, TagRefused), string(text)
-}
-
 // AppendStored ends a session's entry with the highest Stamp that the session knows to be in the log.
 func AppendStored(entry []byte, stamp uint64) []byte {
 	var room [16]byte
 	return AppendTrailer(entry, binenc.AppendUintField(room[:0], TagStored, stamp))
 }
 
-// Stored returns the stamp from AppendStored, or 0 for the entry of an older node.
+// Stored returns the stamp from AppendStored, or 0 if the entry has none.
 func (e *Entry) Stored() uint64 { return binenc.UintField(e.Extension(), TagStored) }
 
 // ClusterFields returns the level and the beginning of a term from an extension.
@@ -116,12 +89,4 @@ const maxTermBegan = 3_800_000_000_000
 // AppendClusterFields is the inverse of ClusterFields.
 func AppendClusterFields(extension []byte, level Level, termBegan int64) []byte {
 	return binenc.AppendUintField(binenc.AppendUintField(extension, TagLevel, uint64(level)), TagTermBegan, uint64(termBegan))
-}
-
-// Features returns what users do with a kind above LevelFirst, for messages.
-func Features(k Kind) string {
-	if k == KindProgram {
-		return "durable runs of unchanged programs"
-	}
-	return "transactions, tuple spaces and blackboards"
 }

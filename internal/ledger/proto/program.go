@@ -51,17 +51,9 @@ type ProgramQuery struct {
 	Name    string `json:"name"`
 	Durable bool   `json:"durable"`
 	Process uint32 `json:"process,omitempty"` // unless 0, the answer is to name this process of the run
-	Heap    bool   `json:"heap,omitempty"`    // the build needs a hub that keeps its heap
+	Heap    bool   `json:"heap,omitempty"`    // false only from a build of release 0.2.0, which the hub refuses
 	Copy    bool   `json:"copy,omitempty"`    // the name is that of a state of copies; the hub ignores Durable
 
-	// Roles asks for a hub that knows protocol.Role and protocol.Retire. It names the setting that needs them.
-	Roles string `json:"roles,omitempty"`
-
-	// Hides asks that no hub may keep the state which would show its hidden fields.
-	Hides bool `json:"hides,omitempty"`
-
-	// Checkpoints asks whether the run may have checkpoints. The answer waits while the cluster's level may be about to rise.
-	Checkpoints bool `json:"checkpoints,omitempty"`
 }
 
 // ProgramAnswer answers a ProgramQuery.
@@ -69,43 +61,47 @@ type ProgramAnswer struct {
 	Prefix  string `json:"prefix"`            // of the subjects on which to open a session
 	TTL     uint64 `json:"ttl"`               // the hub's time-to-live for nodes, ms
 	Refusal string `json:"refusal,omitempty"` // why the program cannot run as asked
-	Store   bool   `json:"store,omitempty"`   // the hub keeps stores and takes reports
-	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands; 0: it is LevelTransactions
+	Level   Level  `json:"level,omitempty"`   // the highest that the hub understands
 	Refused string `json:"refused,omitempty"` // of a recent ProgramReport
-	Status  bool   `json:"status,omitempty"`  // the hub takes a status.Report
-	Heap    bool   `json:"heap,omitempty"`    // the hub has understood ProgramQuery.Heap
-	Copies  bool   `json:"copies,omitempty"`  // the hub has understood ProgramQuery.Copy
-	Roles   bool   `json:"roles,omitempty"`   // the hub has understood ProgramQuery.Roles
 	Durable bool   `json:"durable,omitempty"` // for a copy: the state outlives this hub
 
-	// Checkpoints says that the hub has understood ProgramQuery.Checkpoints. NoCheckpoints is why the run may have none.
-	Checkpoints   bool   `json:"checkpoints,omitempty"`
-	NoCheckpoints string `json:"noCheckpoints,omitempty"`
+	Capabilities
 
-	// Notices says that every hub which may keep the run knows protocol.Notice.
-	Notices bool `json:"notices,omitempty"`
-
-	// LazyResults says that every hub which may keep the run knows protocol.ResultArray.
-	LazyResults bool `json:"lazyResults,omitempty"`
-
-	// Lobbies says that the hub knows LobbyMark.
-	Lobbies bool `json:"lobbies,omitempty"`
-
-	// StateTools says that every hub which may keep the state of a copy has LevelStateTools.
-	StateTools bool `json:"stateTools,omitempty"`
-
-	// HasState says that a copy has joined a state of this name. It is unknown if the ledger was Busy.
+	// HasState says that a copy has joined a state of this name.
 	HasState bool `json:"hasState,omitempty"`
 
-	// NoRoom is why the processes of a durable run must send nothing for now. It is unknown if the ledger was Busy.
+	// NoRoom is why the processes of a durable run must send nothing for now.
 	NoRoom string `json:"noRoom,omitempty"`
-
-	// Busy says that the hub could not look the name up in its ledger. Only hubs before 0.4.0 set it; later ones wait.
-	Busy bool `json:"busy,omitempty"`
 
 	// Of ProgramQuery.Process, if the hub has had a report of it.
 	ProcessName string `json:"processName,omitempty"`
 	ProcessHost string `json:"processHost,omitempty"`
+}
+
+// Capabilities is the part of a ProgramAnswer without which a build of release 0.5.0 takes the hub for an older one.
+type Capabilities struct {
+	Store       bool `json:"store,omitempty"`
+	Status      bool `json:"status,omitempty"`
+	Heap        bool `json:"heap,omitempty"`
+	Copies      bool `json:"copies,omitempty"`
+	Roles       bool `json:"roles,omitempty"`
+	Checkpoints bool `json:"checkpoints,omitempty"`
+	Notices     bool `json:"notices,omitempty"`
+	Lobbies     bool `json:"lobbies,omitempty"`
+
+	// A hub of 0.5.0 sets one of these, for a run or for a copy, if the cluster's level allows all that they need.
+	LazyResults bool `json:"lazyResults,omitempty"`
+	StateTools  bool `json:"stateTools,omitempty"`
+}
+
+// AllCapabilities returns the Capabilities of this release.
+func AllCapabilities() Capabilities {
+	return Capabilities{true, true, true, true, true, true, true, true, true, true}
+}
+
+// IsBelowMinLevel reports whether the hub that has answered, or its cluster, is too old for this build.
+func (a *ProgramAnswer) IsBelowMinLevel() bool {
+	return a.Level < MinLevel || a.Refusal == "" && !a.LazyResults && !a.StateTools
 }
 
 // ProgramReport tells all hubs the usage of a running program. It travels as JSON.
@@ -130,7 +126,3 @@ type ProgramUsage struct {
 	LastCollection  time.Duration `json:"last_collection"`
 	LastFreed       uint64        `json:"last_freed"`
 }
-
-// RemedyForHiding ends the refusal of a ProgramQuery with Hides. `distgear init` writes the key by itself, so the user may
-// not know of it.
-const RemedyForHiding = "; or take hidden: out of distgear.yaml and build again, and `distgear state show` shows those values too"

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/distgear/distgear/internal/test/testkit"
@@ -152,22 +151,5 @@ func TestConfined_CannotPublishPastTheForwarder(t *testing.T) {
 		if err := direct.MayPublish(t.Context(), subject); !errors.Is(err, ErrDenied) {
 			t.Errorf("%s: %v", subject, err)
 		}
-	}
-}
-
-// The policy of an older hub lacks the subjects of later releases.
-func TestConfined_OptionalSubjectMayBeDenied(t *testing.T) {
-	s := start(t, ServerConfig{Listen: "127.0.0.1:0", Policy: confiningPolicy{}})
-	denials := make(chan error, 2) // one for each subscription at most
-	c := dialClient(t, ConnConfig{URLs: s.URL(), Token: "one", Claim: "a", OnDenied: func(err error) { denials <- err }})
-
-	if _, err := c.SubscribeOptional("later", func([]byte) {}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Subscribe("needed", func([]byte) {}); !errors.Is(err, ErrDenied) {
-		t.Fatal(err)
-	}
-	if first := <-denials; !strings.Contains(first.Error(), "needed") || !c.OptionalDenied() {
-		t.Fatalf("the first denial is %v; OptionalDenied: %t", first, c.OptionalDenied())
 	}
 }

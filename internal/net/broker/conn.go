@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -64,9 +63,6 @@ type Conn struct {
 	closed chan struct{} // closed when the NATS client has shut down
 
 	serverPosition func() (Position, bool) // nil unless the server is in this process
-
-	optional       atomic.Pointer[string] // the subject of SubscribeOptional
-	optionalDenied atomic.Bool
 
 	mu       sync.Mutex
 	nextLoss chan struct{} // closed when the connection is next lost; nil until awaitLoss is called
@@ -164,7 +160,6 @@ func connOptions(c *Conn, cfg *ConnConfig) []nats.Option {
 		nats.SkipSubjectValidation(),
 		nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
-			c.optionalDenied.Store(false) // the next server decides anew
 			c.announceLoss()
 			if cfg.OnDown != nil {
 				cfg.OnDown(err)
@@ -178,11 +173,6 @@ func connOptions(c *Conn, cfg *ConnConfig) []nats.Option {
 		nats.ErrorHandler(func(_ *nats.Conn, s *nats.Subscription, err error) {
 			if c.dialer != nil && isSignInError(err) {
 				c.dialer.recordRefusal(err)
-				return
-			}
-
-			if c.deniesOptional(err) {
-				c.optionalDenied.Store(true)
 				return
 			}
 
@@ -381,26 +371,11 @@ func (c *Conn) subscribe(subject string, f nats.MsgHandler) (stop func(), err er
 		_ = s.Unsubscribe() // fails only when the connection is closed
 		return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
 	}
-	if err := c.lastDenial("Subscription", subject); err != nil && !c.deniesOptional(c.nc.LastError()) {
+	if err := c.lastDenial("Subscription", subject); err != nil {
 		_ = s.Unsubscribe() // the server does not know of it
 		return nil, err
 	}
 	return func() { _ = s.Unsubscribe() }, nil // fails only when the connection is closed
-}
-
-// SubscribeOptional is Subscribe for the one subject that the caller can do without. If a server's
-// permissions refuse it, that is no error, and OptionalDenied reports it.
-func (c *Conn) SubscribeOptional(subject string, f func(data []byte)) (stop func(), err error) {
-	c.optional.Store(&subject)
-	return c.Subscribe(subject, f)
-}
-
-// OptionalDenied reports whether the current server has refused the subject of SubscribeOptional.
-func (c *Conn) OptionalDenied() bool { return c.optionalDenied.Load() }
-
-func (c *Conn) deniesOptional(err error) bool {
-	subject := c.optional.Load()
-	return subject != nil && isDenial(err, "Subscription", *subject)
 }
 
 func isDenial(err error, op, subject string) bool {

@@ -126,8 +126,8 @@ func (b *beater) sendNext() time.Duration {
 			return 2 * ttl
 		}
 
-		// One more beat goes out just before the lease ends: this node may not hear that a hub of the
-		// first release has taken over.
+		// One more beat goes out just before the lease ends: this node may have missed the broadcast of
+		// a hub that has taken over.
 		if remaining := time.Duration(s.leaseEnd.Load()) - now.Sub(s.start); remaining > ttl/10 {
 			next = min(next, remaining-ttl/20)
 		}
@@ -137,7 +137,7 @@ func (b *beater) sendNext() time.Duration {
 	b.joins++
 	rev := s.kindsRev.Load() // read before Kinds, so that the kinds are at least as new as rev
 	q := JoinRequest{
-		Protocol: Protocol, Prefix: s.cfg.Prefix,
+		Protocol: Protocol, Prefix: s.cfg.Prefix, Level: s.cfg.Level,
 		Request: members.Request{
 			Name: s.cfg.Name, Life: s.life(), Labels: s.cfg.Labels, Version: s.cfg.Version,
 			Rev: rev, Kinds: s.cfg.Kinds(), Load: s.currentLoad(),
@@ -240,6 +240,9 @@ func (b *beater) handleJoinReply(a answer) bool {
 	if b.joined || b.fromDeposedHub(r.Stamp, a.request) {
 		return false // a stale answer
 	}
+	if !r.Compact {
+		r.Refused = "the hub is of release 0.1.0: upgrade the hubs"
+	}
 	if r.Refused != "" {
 		b.recordRefusal(r.Refused)
 		return false
@@ -256,7 +259,7 @@ func (b *beater) handleJoinReply(a answer) bool {
 	s.updateStatus(func(st *status) {
 		st.hub, st.incarnation, st.joined, st.kindsRev = b.hub, b.incarnation, true, a.request.rev
 		st.admitted = st.admitted || b.state == members.Alive
-		st.refused, st.compact = nil, r.Compact
+		st.refused = nil
 	})
 	if b.state == members.Alive {
 		b.refused = ""
@@ -297,16 +300,15 @@ func (b *beater) handleBeatReply(a answer) bool {
 		if b.state = r.State; b.state == members.Alive {
 			b.refused = ""
 		}
-		st := s.currentStatus()
-		if !st.admitted && b.state == members.Alive || st.compact != r.Compact {
-			s.updateStatus(func(st *status) { st.admitted, st.compact = st.admitted || b.state == members.Alive, r.Compact })
+		if b.state == members.Alive && !s.currentStatus().admitted {
+			s.updateStatus(func(st *status) { st.admitted = true })
 		}
 
 		in := viewInput{hub: r.Hub, version: r.Version}
-		if q := a.request.loads; q != nil && r.Compact {
+		if q := a.request.loads; q != nil {
 			in.loads = &loadAnswer{query: *q, term: r.Term, position: r.LoadsAt, data: r.Loads, sent: a.request.sent}
 		}
-		if in.loads != nil || !r.Compact || !st.compact || s.cfg.Conn.OptionalDenied() || r.Version != s.viewVersion.Load() {
+		if in.loads != nil || r.Version != s.viewVersion.Load() {
 			s.viewInputs.put(in)
 		}
 		return false

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -61,7 +60,6 @@ type follower struct {
 	notices     []notice                   // for OnChange, after the next View is published
 	stale       bool                       // the View must be updated
 	otherHub    uint64                     // the last ledger other than hub that has sent a broadcast
-	stopJSON    func()                     // ends the subscription to ViewSubject; nil: there is none
 }
 
 func newFollower(s *Session) *follower {
@@ -72,7 +70,6 @@ func newFollower(s *Session) *follower {
 func (s *Session) followLoop() {
 	f := newFollower(s)
 	f.self = s.life()
-	defer f.subscribeJSON(false)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 
@@ -99,13 +96,11 @@ func (f *follower) handleInput(in viewInput) {
 		if in.hub != f.hub || in.restart {
 			f.hub, f.term, f.version, f.beatVersion, f.livesHub = in.hub, 0, 0, 0, 0
 		}
-		f.subscribeJSON(!f.session.getsUpdates())
 		f.catchUp()
 	case in.data == nil: // a beat's answer
 		// The broadcast of the newest version may still be on its way. So fetch only if the version
 		// from the previous beat has not arrived either.
-		subscribed := f.subscribeJSON(!f.session.getsUpdates())
-		if in.hub == f.hub && (subscribed || f.version < f.beatVersion) {
+		if in.hub == f.hub && f.version < f.beatVersion {
 			f.catchUp()
 		}
 		f.beatVersion = in.version
@@ -117,30 +112,9 @@ func (f *follower) handleInput(in viewInput) {
 	}
 }
 
-// getsUpdates reports whether Updates reach this node. A hub of the first release sends none, and its
-// server lets no confined node read those of another hub.
-func (s *Session) getsUpdates() bool {
-	return s.currentStatus().compact && !s.cfg.Conn.OptionalDenied()
-}
-
-// subscribeJSON begins or ends the subscription to the broadcasts of a hub that sends no Update. It
-// reports whether the subscription has begun now. After a failure the next beat tries again.
-func (f *follower) subscribeJSON(wanted bool) bool {
-	s := f.session
-	switch {
-	case wanted && f.stopJSON == nil && s.cfg.Conn.Up():
-		f.stopJSON, _ = s.cfg.Conn.Subscribe(ViewSubject(s.cfg.Prefix), s.queueBroadcast)
-		return f.stopJSON != nil
-	case !wanted && f.stopJSON != nil:
-		f.stopJSON()
-		f.stopJSON = nil
-	}
-	return false
-}
-
-// handleBroadcast applies the changes and loads in a broadcast of the hub.
+// handleBroadcast applies the changes in a broadcast of the hub.
 func (f *follower) handleBroadcast(data []byte) {
-	u, loads, err := f.parseBroadcast(data)
+	u, err := f.parseBroadcast(data)
 	if err != nil {
 		f.session.warnOnce("dropped a malformed broadcast of the view", err)
 		return
@@ -166,29 +140,15 @@ func (f *follower) handleBroadcast(data []byte) {
 	if u.Version > f.version {
 		f.catchUp()
 	}
-
-	for life, load := range loads {
-		if m := f.lives[life]; m != nil {
-			f.setLoad(m, load)
-		}
-	}
 }
 
-// parseBroadcast decodes an Update or a Broadcast. It skips the changes of an Update if the follower
-// has no use for them.
-func (f *follower) parseBroadcast(data []byte) (Update, map[uint64]members.Load, error) {
-	if !isUpdate(data) {
-		var b Broadcast
-		err := json.Unmarshal(data, &b)
-		return Update{Hub: b.Hub, Term: b.Term, Version: b.Version, Changes: changesOf(b.Changes)}, b.Loads, err
-	}
-
+// parseBroadcast decodes an Update. It skips the changes if the follower has no use for them.
+func (f *follower) parseBroadcast(data []byte) (Update, error) {
 	r := binenc.NewReader(data)
 	if u := readUpdateHead(&r); !r.Bad() && (u.Hub != f.hub || u.Version <= f.version) {
-		return u, nil, nil
+		return u, nil
 	}
-	u, err := ParseUpdate(data)
-	return u, nil, err
+	return ParseUpdate(data)
 }
 
 // applyChanges applies the changes that continue the view without a gap, and skips the others.
@@ -250,17 +210,10 @@ func (f *follower) fetchView() (Update, error) {
 	if err != nil {
 		return Update{}, err
 	}
-	if rep.Outcome == wire.OK && isUpdate(rep.Payload) {
-		return ParseUpdate(rep.Payload)
+	if rep.Outcome != wire.OK {
+		return Update{}, decodeReply(&rep, nil)
 	}
-
-	var r ViewReply
-	err = decodeReply(&rep, &r)
-	u := Update{Hub: r.Hub, Version: r.Version, Whole: !r.Partial, Changes: changesOf(r.Changes)}
-	for _, m := range r.Members {
-		u.Changes = append(u.Changes, Change{Member: &m})
-	}
-	return u, err
+	return ParseUpdate(rep.Payload)
 }
 
 // replaceView applies a whole view as a series of changes, so that OnChange sees each difference.

@@ -84,7 +84,7 @@ func (s *Session) RefreshLoads(ctx context.Context) {
 	now := time.Now()
 	oldest := now.Add(-s.TTL() / 5)
 	st := s.currentStatus()
-	if !s.large.Load() || !st.compact || st.loads.wholeAt.After(oldest) || !s.Valid(now) || !s.cfg.Conn.Up() {
+	if !s.large.Load() || st.loads.wholeAt.After(oldest) || !s.Valid(now) || !s.cfg.Conn.Up() {
 		return
 	}
 

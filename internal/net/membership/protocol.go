@@ -18,7 +18,7 @@ const (
 	KindBeat  = "hub.beat"  // BeatRequest → BeatReply
 	KindKinds = "hub.kinds" // KindsRequest → BeatReply
 	KindLeave = "hub.leave" // BeatRequest → BeatReply
-	KindView  = "hub.view"  // ViewRequest → ViewReply, or Update
+	KindView  = "hub.view"  // ViewRequest → Update
 	KindProbe = "hub.probe" // nothing → Stamp: which hub is there
 )
 
@@ -29,16 +29,15 @@ type Stamp struct {
 	Time int64  `json:"time"` // ns since 1970 when it answered
 	Held int64  `json:"held"` // ns from the arrival of the request until then
 
-	// Compact means that the hub publishes on UpdateSubject and answers a LoadQuery. Hubs of the first
-	// release do neither.
+	// Compact is false only from a hub of release 0.1.0. Nodes of 0.5.0 read no Update without it.
 	Compact bool `json:"compact,omitempty"`
 
 	// Began is the ledger's time at the beginning of the term, and Stored that of its last record, in
-	// ms. Both are 0 without a ledger, and from an older hub. See history.go.
+	// ms. Both are 0 without a ledger. See history.go.
 	Began  int64 `json:"began,omitempty"`
 	Stored int64 `json:"stored,omitempty"`
 
-	// Level is the cluster's feature level. It is 0 from a hub that knows no level above 7.
+	// Level is the cluster's feature level. It is 0 without a ledger.
 	Level uint8 `json:"level,omitempty"`
 
 	// Unstored means that the ledger is only in memory, although the hub was not asked to keep it there.
@@ -54,7 +53,8 @@ func StampAt(hub, term uint64, arrived, now time.Time) Stamp {
 type JoinRequest struct {
 	members.Request
 	Protocol int    `json:"protocol"`
-	Prefix   string `json:"prefix"` // of the subjects; names the cluster
+	Prefix   string `json:"prefix"`          // of the subjects; names the cluster
+	Level    uint8  `json:"level,omitempty"` // see Config.Level; nodes of 0.5.0 leave it out
 }
 
 // JoinReply grants a session, or gives the reason for refusing it.
@@ -113,31 +113,16 @@ type BeatReply struct {
 type ViewRequest struct {
 	Hub     uint64 `json:"hub,omitempty"`     // the ledger to which Since refers
 	Since   uint64 `json:"since,omitempty"`   // 0: the node has no view
-	Compact bool   `json:"compact,omitempty"` // the node reads an Update
+	Compact bool   `json:"compact,omitempty"` // always set: a hub of 0.5.0 responds with an Update only then
 }
 
-// ViewReply is the whole view, or the changes since the version that was asked for.
-type ViewReply struct {
-	Stamp
-	Version uint64            `json:"version"`
-	Members []members.Member  `json:"members,omitempty"`
-	Partial bool              `json:"partial,omitempty"` // Changes is set instead of Members
-	Changes []members.Changed `json:"changes,omitempty"`
+// Announcement is what a hub publishes on HubSubject.
+type Announcement struct {
+	Hub uint64 `json:"hub"` // see Stamp.Hub
 }
 
-// Broadcast is the message that the hub publishes on ViewSubject, for nodes of the first release.
-// Without changes or loads it only announces the hub.
-type Broadcast struct {
-	Hub     uint64                  `json:"hub"`
-	Term    uint64                  `json:"term"`
-	Version uint64                  `json:"version"` // of the view after the changes
-	Changes []members.Changed       `json:"changes,omitempty"`
-	Loads   map[uint64]members.Load `json:"loads,omitempty"`
-}
+// HubSubject returns the subject on which hubs without a ledger detect each other.
+func HubSubject(prefix string) string { return prefix + ".view" }
 
-// ViewSubject returns the subject on which a cluster's hub broadcasts.
-func ViewSubject(prefix string) string { return prefix + ".view" }
-
-// UpdateSubject returns the subject on which a cluster's hub publishes each Update. A node listens on
-// ViewSubject only while a hub decides that lacks this one.
+// UpdateSubject returns the subject on which a cluster's hub publishes each Update.
 func UpdateSubject(prefix string) string { return prefix + ".members" }

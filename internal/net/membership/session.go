@@ -111,7 +111,6 @@ type status struct {
 	viewOf      uint64 // the ledger of the published view; 0: none yet
 	refused     *RefusedError
 	left        bool // Leave was called
-	compact     bool // Stamp.Compact of the hub that answered last
 	loads       loadStatus
 }
 
@@ -124,7 +123,7 @@ func Open(ctx context.Context, cfg Config) (*Session, error) {
 		return nil, &RefusedError{Reason: err.Error()}
 	}
 
-	stop, err := cfg.Conn.SubscribeOptional(UpdateSubject(cfg.Prefix), s.queueBroadcast)
+	stop, err := cfg.Conn.Subscribe(UpdateSubject(cfg.Prefix), s.queueBroadcast)
 	if err != nil {
 		s.cancel()
 		return nil, err

@@ -99,19 +99,6 @@ func TestView(t *testing.T) {
 	}
 }
 
-// Life ids do not survive a float64: neither side may decode them into one.
-func TestProtocol_BigNumbers(t *testing.T) {
-	in := Broadcast{Hub: 1<<63 + 1, Changes: []members.Changed{{Version: 1<<62 + 1}}, Loads: map[uint64]members.Load{1<<63 + 3: {InFlight: 1}}}
-	data, err := json.Marshal(in)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out Broadcast
-	if err := json.Unmarshal(data, &out); err != nil || fmt.Sprint(in) != fmt.Sprint(out) {
-		t.Errorf("%v came back as %v, %v", in, out, err)
-	}
-}
-
 // A hub from which another has taken over renews nothing, also when it does not know it yet.
 func TestBeat_TheDeposedAreNotHeard(t *testing.T) {
 	s := newSession(Config{})

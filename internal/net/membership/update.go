@@ -101,8 +101,6 @@ func readUpdateHead(r *binenc.Reader) Update {
 	return Update{Hub: r.Uvarint(), Term: r.Uvarint(), Version: r.Uvarint(), Whole: r.Bool()}
 }
 
-func isUpdate(data []byte) bool { return len(data) > 0 && data[0] == updateFormat }
-
 // setEncoder numbers the distinct sets of an update, by their encodings.
 type setEncoder map[string]uint64
 
@@ -188,13 +186,4 @@ func readLoad(r *binenc.Reader) members.Load {
 		l.Kinds[kind] = int(r.Varint())
 	}
 	return l
-}
-
-// changesOf converts the changes of a JSON message.
-func changesOf(all []members.Changed) []Change {
-	changes := make([]Change, len(all))
-	for i, c := range all {
-		changes[i] = Change{Version: c.Version, Dropped: c.Dropped, Member: &c.Member}
-	}
-	return changes
 }

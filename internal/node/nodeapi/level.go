@@ -2,6 +2,7 @@ package nodeapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -46,6 +47,24 @@ func (n *Node) RequireLevel(ctx context.Context, level proto.Level, what string)
 		}
 	}
 	return nil
+}
+
+// CheckMinLevel returns an error if the cluster has a ledger that stays below proto.MinLevel.
+func (n *Node) CheckMinLevel(ctx context.Context) error {
+	if n.HasLevel(proto.MinLevel) {
+		return nil
+	}
+
+	// Beats have no level from a hub without a ledger, from the oldest hubs, and from hubs that have just started.
+	in, err := n.Inspect(ctx, ledger.Query{What: ledger.Status})
+	if err != nil || in.Hub != nil && !in.Hub.Ledger.Open {
+		return err
+	}
+	if err := n.RequireLevel(ctx, proto.MinLevel, "this node"); !errors.Is(err, fault.ErrInvalid) {
+		return err
+	}
+	return fmt.Errorf("%w: the cluster is below feature level %d: upgrade all hubs to release %s or a later one, and start all without --max-level",
+		fault.ErrRefused, proto.MinLevel, proto.MinRelease)
 }
 
 // mayReach reports whether the hubs that have stated their level all understand this one.

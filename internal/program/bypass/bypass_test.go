@@ -293,8 +293,8 @@ func TestOpen_RefusesAnOlderHub(t *testing.T) {
 	must.OK(t, err)
 	defer older.Close()
 
-	// This is how a hub of release 0.3.0 answers.
-	answer, _ := json.Marshal(proto.ProgramAnswer{Prefix: "dg.default.memory.1", TTL: 3000, Store: true, Status: true, Heap: true, Copies: true, Checkpoints: true})
+	// This is how a hub of release 0.4.0 answers.
+	answer, _ := json.Marshal(proto.ProgramAnswer{Prefix: "dg.default.memory.1", TTL: 3000, Level: proto.MinLevel - 1, Capabilities: proto.AllCapabilities()})
 	_, err = older.Subscribe(ledger.ProgramQuerySubject("dg.default"), func(data []byte) {
 		var query proto.ProgramQuery
 		if json.Unmarshal(data, &query) == nil {
@@ -306,7 +306,7 @@ func TestOpen_RefusesAnOlderHub(t *testing.T) {
 	coordinator := host.New()
 	defer coordinator.Close()
 	_, err = Open(t.Context(), relay.Config{Hub: url, Name: "render", Build: "one", Role: relay.Home}, direct.Place{}, coordinator)
-	must.Fail(t, err, relay.ErrNoBypass)
+	must.Fail(t, err, relay.ErrRefused)
 }
 
 func TestOpen_NamesABadAddress(t *testing.T) {

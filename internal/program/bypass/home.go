@@ -48,8 +48,8 @@ type Home struct {
 	closing   bool              // no guest may begin to be served
 }
 
-// Open begins a direct run at a hub, with the role relay.Home or relay.First. It returns the errors of relay.Attach, of
-// which relay.ErrNoBypass means that the caller may use the hub itself. The first Attach must follow, and then Close.
+// Open begins a direct run at a hub, with the role relay.Home or relay.First. It returns the errors of relay.Attach.
+// The first Attach must follow, and then Close.
 //
 // Members connect to place, whose Local is ignored. Unless that has an address, no port is opened before a member knocks.
 func Open(ctx context.Context, config relay.Config, place direct.Place, coordinator *host.Host) (*Home, error) {

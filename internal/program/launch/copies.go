@@ -36,20 +36,6 @@ func (s Sharing) OwnsShutdown() bool {
 	return s.Shutdown == protocol.ShutdownOwn || s.Shutdown == "" && s.HasOneActive()
 }
 
-// SettingWithRoles returns the setting for which the hub has to know protocol.Role or protocol.Retire, or "".
-// An earlier hub also does not tell which copies run, so an heir would take the work of live ones.
-func (s Sharing) SettingWithRoles() string {
-	switch {
-	case s.HasOneActive():
-		return "active: one"
-	case s.OwnsShutdown():
-		return "shutdown: own"
-	case len(s.Inherit) > 0:
-		return "inherit"
-	}
-	return ""
-}
-
 // Environment returns the variables that make a woven process a copy.
 func (s Sharing) Environment() []string {
 	shutdown := ""

@@ -151,9 +151,6 @@ func (s *copySupervisor) prepare(ctx context.Context, c *copyProcess, signals <-
 	prepared := make(chan preparation)
 	s.goroutines.Go(func() {
 		p, err := prepareCopyProcess(ctx, &o, environment(&o, number-1, runtime.GOMAXPROCS(0)))
-		if err == nil {
-			o.addModesOfCopy(p)
-		}
 		prepared <- preparation{p, err}
 	})
 

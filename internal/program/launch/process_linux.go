@@ -75,7 +75,7 @@ func prepareProcess(ctx context.Context, o *Options, env []string) (*process, er
 	}
 
 	p.stream.endWith(nil)
-	modes, err := o.modesOfHome(p.link)
+	modes, err := o.modesOfHome()
 	if err != nil {
 		p.link.End(protocol.ExitRefused, "distgear: "+err.Error()+"\n") // for the members that have waited
 		p.abandon()

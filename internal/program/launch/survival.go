@@ -25,15 +25,6 @@ const (
 	SurviveOff
 )
 
-// A LimitedLink leads to a hub that may be of an earlier release. The hubs of all other links can do everything.
-type LimitedLink interface {
-	// WhyNoCheckpoints returns "" if the hub keeps the checkpoints of this run.
-	WhyNoCheckpoints() string
-
-	// HubModes returns those of protocol.ModeNotices and protocol.ModeLazyResults that the hub allows.
-	HubModes() []string
-}
-
 // WhyNoSurvival returns why a build cannot take checkpoints, or "" if it can.
 //
 // A checkpoint copies frames, whose layout is private to Go's runtime, and a mistake there could give a wrong
@@ -66,8 +57,8 @@ func (s Survival) Without(reason string) (line string, err error) {
 	return "distgear: survival is off, so the loss of a member may end the program: " + reason + "\n", nil
 }
 
-// whyNoSurvival is WhyNoSurvival for the run of a home, and includes its hub.
-func (o *Options) whyNoSurvival(home Link) string {
+// whyNoSurvival is WhyNoSurvival for the binary.
+func (o *Options) whyNoSurvival() string {
 	build, err := buildinfo.ReadFile(o.Binary)
 	if err != nil {
 		return "the program does not record its Go version: " + err.Error()
@@ -80,29 +71,20 @@ func (o *Options) whyNoSurvival(home Link) string {
 		}
 	}
 
-	reason := WhyNoSurvival(build.GoVersion, arch, o.Modes)
-	if limited, ok := home.(LimitedLink); ok && reason == "" {
-		return limited.WhyNoCheckpoints()
-	}
-	return reason
+	return WhyNoSurvival(build.GoVersion, arch, o.Modes)
 }
 
-// modesOfHome returns Modes together with those of Survive, of Attended and of the hub. The members get them from home.
-func (o *Options) modesOfHome(home Link) ([]string, error) {
+// modesOfHome returns Modes together with those of Survive and of Attended. The members get them from home.
+func (o *Options) modesOfHome() ([]string, error) {
 	modes := slices.Clone(o.Modes)
 	if o.Attended {
 		modes = append(modes, protocol.ModeLosses)
-	}
-	if limited, ok := home.(LimitedLink); ok {
-		modes = append(modes, limited.HubModes()...)
-	} else {
-		modes = append(modes, protocol.ModeNotices, protocol.ModeLazyResults)
 	}
 	if o.Survive == SurviveOff {
 		return modes, nil
 	}
 
-	switch line, err := o.Survive.Without(o.whyNoSurvival(home)); {
+	switch line, err := o.Survive.Without(o.whyNoSurvival()); {
 	case err != nil:
 		return nil, err
 	case line == "" && o.Survive == SurviveAlways:

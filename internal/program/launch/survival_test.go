@@ -26,43 +26,18 @@ func TestWhyNoSurvival(t *testing.T) {
 	}
 }
 
-type limitedLink struct {
-	Link
-	why   string
-	modes []string
-}
-
-func (l limitedLink) WhyNoCheckpoints() string { return l.why }
-func (l limitedLink) HubModes() []string       { return l.modes }
-
-func TestModesOfHome_HasNoticesOnlyIfTheHubCarriesThem(t *testing.T) {
-	for name, test := range map[string]struct {
-		link Link
-		want bool
-	}{
-		"the launcher's own hub": {struct{ Link }{}, true},
-		"a hub of this release":  {limitedLink{modes: []string{protocol.ModeNotices}}, true},
-		"an earlier hub":         {limitedLink{}, false},
-	} {
-		o := Options{Survive: SurviveOff}
-		if modes, err := o.modesOfHome(test.link); err != nil || slices.Contains(modes, protocol.ModeNotices) != test.want {
-			t.Errorf("%s: the modes are %v, and the error %v", name, modes, err)
-		}
-	}
-}
-
 func TestModesOfHome(t *testing.T) {
-	for _, why := range []string{"", "the hub is old"} {
-		possible := why == "" && WhyNoSurvival(runtime.Version(), runtime.GOARCH, nil) == ""
+	for _, given := range [][]string{nil, {protocol.ModeRace}} {
+		possible := WhyNoSurvival(runtime.Version(), runtime.GOARCH, given) == ""
 		for _, survive := range []Survival{SurviveAuto, SurviveAlways, SurviveOff} {
 			var stderr strings.Builder
-			o := Options{Binary: os.Args[0], Survive: survive, Attended: true, Stderr: &stderr}
-			modes, err := o.modesOfHome(limitedLink{why: why})
+			o := Options{Binary: os.Args[0], Modes: given, Survive: survive, Attended: true, Stderr: &stderr}
+			modes, err := o.modesOfHome()
 
 			auto, always := survive == SurviveAuto, survive == SurviveAlways
 			got := []bool{slices.Contains(modes, protocol.ModeSurvive), slices.Contains(modes, protocol.ModeSurviveAlways), stderr.Len() > 0, err != nil}
 			if !slices.Equal(got, []bool{auto && possible, always && possible, auto && !possible, always && !possible}) {
-				t.Errorf("survival %d with the reason %q: got %v, %q, %v", survive, why, modes, &stderr, err)
+				t.Errorf("survival %d with the modes %q: got %v, %q, %v", survive, given, modes, &stderr, err)
 			}
 		}
 	}

@@ -83,16 +83,6 @@ type Config struct {
 	// NeedsState is for a Copy that must not begin a state: see ErrNoState.
 	NeedsState bool
 
-	// Roles, unless empty, names the setting for which a Copy sends protocol.Role or protocol.Retire. It refuses
-	// hubs that do not know those.
-	Roles string
-
-	// Hides is set for a Copy with hidden fields. It refuses hubs that would show those.
-	Hides bool
-
-	// WithoutHeap is for a build of release 0.2, which also runs at hubs that keep no heaps.
-	WithoutHeap bool
-
 	// Bypass, unless nil, makes the run that this process begins the lobby of a direct run. Visits is for the other
 	// processes in a lobby, which send no reports.
 	Bypass Bypass
@@ -120,8 +110,6 @@ type Config struct {
 	Silent  bool
 
 	Logger *slog.Logger // nil means no log
-
-	asksForCheckpoints bool // only in the first query, since the hub may let that wait
 }
 
 // Attach makes the process at the other end of conn part of a run, and returns when the process has
@@ -177,7 +165,7 @@ func Attach(ctx context.Context, cfg Config, conn net.Conn) (*Process, error) {
 	default:
 		p.goroutines.Go(func() { p.forwardToHub(conn) })
 	}
-	if cfg.Durable && !cfg.WithoutHeap {
+	if cfg.Durable {
 		p.goroutines.Go(func() { p.askForRoom(&cfg) })
 	}
 	if cfg.Bypass != nil || cfg.Visits {
@@ -197,28 +185,6 @@ func (p *Process) Warning() string {
 	}
 	return ""
 }
-
-// WhyNoCheckpoints returns why the processes of the run must send no checkpoints, or "" if they may.
-func (p *Process) WhyNoCheckpoints() string {
-	if !p.place.Checkpoints {
-		return fmt.Sprintf("the hub at %s is of an earlier release, which cannot keep checkpoints; upgrade the hubs", p.hubName)
-	}
-	return p.place.NoCheckpoints
-}
-
-// HubModes returns the modes that say what all hubs of the run can do.
-func (p *Process) HubModes() (modes []string) {
-	if p.place.Notices {
-		modes = append(modes, protocol.ModeNotices)
-	}
-	if p.place.LazyResults {
-		modes = append(modes, protocol.ModeLazyResults)
-	}
-	return modes
-}
-
-// HasStateTools reports whether a copy may run with protocol.ModeStateTools.
-func (p *Process) HasStateTools() bool { return p.place.StateTools }
 
 // check trims the token, and returns all faults of the configuration.
 func (cfg *Config) check() (err error) {
@@ -274,15 +240,14 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	slow := time.AfterFunc(quietWait, func() {
 		cfg.Notify(fmt.Sprintf("the server at %s has no hub of the cluster %q yet, or its ledger is busy; trying for %v", p.hubName, cfg.Cluster, cfg.ConnectTimeout))
 	})
-	first := *cfg
-	first.asksForCheckpoints = true
-	place, err := askHub(ctx, p.hub, &first, 0)
+	place, err := askHub(ctx, p.hub, cfg, 0)
 	slow.Stop()
-	for err == nil && place.Busy && cfg.NeedsState { // a hub of an earlier release has paused before such an answer
-		place, err = askHub(ctx, p.hub, cfg, 0)
-	}
 	if err != nil {
 		return err
+	}
+	if place.IsBelowMinLevel() {
+		return fmt.Errorf("%w: the cluster at %s is below feature level %d: upgrade all hubs to release %s or a later one, and start all without --max-level",
+			ErrRefused, p.hubName, proto.MinLevel, proto.MinRelease)
 	}
 	if cfg.Role == Copy {
 		if err := p.checkPlaceOfCopy(cfg, &place); err != nil {
@@ -292,13 +257,6 @@ func (p *Process) openSession(ctx context.Context, cfg *Config) (err error) {
 	}
 	if place.Refusal != "" {
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
-	}
-	if !place.Lobbies && cfg.Bypass != nil {
-		return ErrNoBypass
-	}
-	if !place.Heap && !cfg.WithoutHeap {
-		return fmt.Errorf("%w: the hub at %s is of an earlier release, which cannot keep the shared memory of this build; "+
-			"upgrade the hubs, or build the program with their release of distgear", ErrRefused, p.hubName)
 	}
 	p.place = place
 
@@ -338,7 +296,7 @@ func askHub(ctx context.Context, hub *broker.Conn, cfg *Config, process uint32) 
 	}
 	query, err := json.Marshal(proto.ProgramQuery{
 		ID: id, Name: cfg.Name, Durable: cfg.Durable, Process: process,
-		Heap: !cfg.WithoutHeap, Copy: cfg.Role == Copy, Roles: cfg.Roles, Hides: cfg.Hides, Checkpoints: cfg.asksForCheckpoints,
+		Heap: true, Copy: cfg.Role == Copy,
 	})
 	if err != nil {
 		return place, err

@@ -4,7 +4,6 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -26,9 +25,6 @@ type Bypass interface {
 	// LastReport returns the last protocol.Report of home.
 	LastReport() (protocol.Usage, protocol.Activity)
 }
-
-// ErrNoBypass is the error of Attach for Config.Bypass, if the hub is too old to keep a lobby.
-var ErrNoBypass = errors.New("the hub is of an earlier release, which knows no direct runs")
 
 // A BypassError is the error of Attach for a member of the right build, if the hub keeps only the lobby of its run.
 type BypassError struct {

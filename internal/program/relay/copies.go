@@ -23,13 +23,6 @@ var ErrNoState = errors.New("the hub has no such state")
 // checkPlaceOfCopy returns why a copy must not attach where the hub says.
 func (p *Process) checkPlaceOfCopy(cfg *Config, place *proto.ProgramAnswer) error {
 	switch {
-	case !place.Copies:
-		return fmt.Errorf("%w: the hub at %s is of an earlier release, which cannot keep the state of copies; upgrade the hubs", ErrRefused, p.hubName)
-	case cfg.Roles != "" && !place.Roles:
-		return fmt.Errorf("%w: the hub at %s is of an earlier release, which does not know %s; upgrade the hubs", ErrRefused, p.hubName, cfg.Roles)
-	case cfg.Hides && place.Level < proto.LevelStateTools:
-		return fmt.Errorf("%w: the hub at %s keeps to an earlier release, which would show what hidden: lists; upgrade the hubs, and start none with --max-level%s",
-			ErrRefused, p.hubName, proto.RemedyForHiding)
 	case place.Refusal != "":
 		return fmt.Errorf("%w: %s", ErrRefused, place.Refusal)
 	case cfg.Durable && !place.Durable:
@@ -54,9 +47,9 @@ func (p *Process) IsDurable() bool { return p.place.Durable }
 
 // FoundNoState reports whether the state is known not to have existed when a copy attached.
 func (p *Process) FoundNoState() bool {
-	// The number tells even if the ledger was too busy to answer the query, or the state was dropped since.
+	// The number tells even if the state was dropped since the query.
 	const firstCopy = protocol.Home + 1
-	return p.number == firstCopy || !p.place.HasState && !p.place.Busy
+	return p.number == firstCopy || !p.place.HasState
 }
 
 // TTL returns how long the hub waits for a silent relay.

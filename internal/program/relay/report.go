@@ -37,8 +37,7 @@ type reporter struct {
 
 // startReports begins the reports of a process that has been admitted.
 func (p *Process) startReports(cfg *Config) error {
-	// An older hub would ignore them, but complains about a confined process that sends them.
-	if !p.place.Status && p.hub.Confined() || cfg.Visits {
+	if cfg.Visits {
 		return nil
 	}
 

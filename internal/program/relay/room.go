@@ -31,7 +31,7 @@ func (p *Process) askForRoom(cfg *Config) {
 		}
 
 		ctx, cancel := context.WithTimeout(context.Background(), queryEvery)
-		if answer, err := askHub(ctx, p.hub, cfg, 0); err == nil && !answer.Busy {
+		if answer, err := askHub(ctx, p.hub, cfg, 0); err == nil {
 			held = answer.NoRoom != ""
 			p.update(func() { p.heldFor = answer.NoRoom })
 		}

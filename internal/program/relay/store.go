@@ -38,17 +38,8 @@ type storeClient struct {
 func (c *storeClient) forwardHome() {
 	p := c.process
 	config := store.Config{Backend: c.answer, Send: c.sendToHome, Report: c.recordReport}
-	if p.place.Store {
-		c.usage.Store(&protocol.Usage{})
-		p.goroutines.Go(c.reportLoop)
-	} else { // an older hub: the store is on this machine
-		file := store.NewFile("")
-		config.Backend = file.Answer
-		p.goroutines.Go(func() {
-			<-p.done
-			file.Close()
-		})
-	}
+	c.usage.Store(&protocol.Usage{})
+	p.goroutines.Go(c.reportLoop)
 
 	server := store.NewServer(p.conn, config)
 	p.forwardToHub(server)
@@ -120,7 +111,7 @@ func (c *storeClient) writeToLedger(changes []byte) []byte {
 		select {
 		case n, ok := <-applied:
 			if !ok {
-				return pages.Failure("the hub has refused to store pages: is it older than the one at which the run began?")
+				return pages.Failure("the hub has refused to store pages")
 			}
 			c.writes.Add(1)
 			changes = changes[n:]

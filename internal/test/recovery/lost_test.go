@@ -176,7 +176,7 @@ func TestRecover_HubBelowTheLevel(t *testing.T) {
 	c.end(stop, c.hubs...)
 
 	h := c.hubs[0]
-	h.flags = []string{"--max-level", "6"}
+	h.flags = []string{"--max-level", "11"}
 	h.expectRefusal("feature level")
 
 	h.flags = nil

@@ -61,9 +61,6 @@ const (
 	ModeWatched = "watched" // report an Activity, which costs a little for each goroutine and each wait
 
 	ModeProgress = "progress" // report only the Progress of an Activity, which costs far less
-	ModeNotices  = "notices"  // all hubs that may keep the run know the message Notice
-
-	ModeLazyResults = "lazy-results" // all hubs that may keep the run know the class ResultArray
 )
 
 // Exit codes that are not the program's own.

@@ -1,7 +1,7 @@
 package protocol
 
-// Guess is the Count of a Want for which no goroutine waits: a copy of a server expects to need the token soon. Only a
-// copy with ModeStateTools may send one, and its Needs mean nothing.
+// Guess is the Count of a Want for which no goroutine waits: a copy of a server expects to need the token soon. Its
+// Needs mean nothing.
 //
 // A guess delays no goroutine, so it may never be granted. The hub ignores it while another copy waits for the token,
 // and forgets it when one begins to. An ordinary Want of the same copy makes it an ordinary request.
@@ -15,8 +15,5 @@ package protocol
 // exist. So the hub ignores a guess for which it would have to ask a copy that has not said KnowsGuesses.
 const Guess = 1
 
-// KnowsGuesses is in the Needs of the first Enter of a copy with ModeStateTools.
+// KnowsGuesses is in the Needs of the first Enter of a copy. The logs of earlier releases have copies without it.
 const KnowsGuesses Needs = 0x40
-
-// ModeStateTools tells a copy that all hubs which may keep its state have feature level 10, and so know Guess.
-const ModeStateTools = "state-tools"

@@ -79,7 +79,7 @@ const (
 	End
 
 	// Forget tells the hub that no process will name the objects with the IDs in Finished again.
-	// Only builds of release 0.2.0 send it. They keep their objects without the hub's heap.
+	// Only the logs of release 0.2.0 have it, whose builds kept their objects without the hub's heap.
 	Forget
 
 	// Store is a request of home to the run's store, or the answer with the same Count; see
@@ -119,7 +119,7 @@ const (
 
 	// Notice carries a Body to the process Process, which gets it with the sender in Process. The hub neither reads
 	// nor keeps it, and drops it if that process is gone. It is in the one order, but is no commit, and leaves an
-	// idle process idle. Only a run with ModeNotices may send it.
+	// idle process idle.
 	Notice
 
 	// Retire follows the last commit of a copy whose shutdown code is about to change the state. The hub frees the

@@ -127,7 +127,7 @@ const (
 
 // ResultArray is the class of an Array that was shared by a store into shared memory, and not handed to any goroutine. Such
 // an array is mostly a result that only home reads, so a member with lazy arrays gets it without content whatever its size.
-// It is larger than BlockSize, and only a run with ModeLazyResults has it.
+// It is larger than BlockSize.
 const ResultArray = Array | 1<<7
 
 // BlockSize is the unit, in bytes, in which the hub keeps memory with leaves.

@@ -54,7 +54,6 @@ type Machine struct {
 	// Changes of loads are numbered apart from the view's.
 	loadAt     uint64 // the last one
 	inFlightAt uint64 // the last one that changed Load.InFlight
-	reportedAt uint64 // the last one that Loads has returned
 }
 
 // record is the machine's state of one session.
@@ -125,20 +124,6 @@ func (m *Machine) Member(life uint64) (Member, bool) {
 		return r.member, true
 	}
 	return Member{}, false
-}
-
-// Loads returns the loads that changed since the last call, by life. A change of load does not
-// advance the view's version.
-func (m *Machine) Loads() map[uint64]Load {
-	var all map[uint64]Load
-	for life, load := range m.LoadsSince(m.reportedAt, true) {
-		if all == nil {
-			all = make(map[uint64]Load)
-		}
-		all[life] = *load
-	}
-	m.reportedAt = m.loadAt
-	return all
 }
 
 // LoadsAt returns the number of the last change of a load.
@@ -296,6 +281,15 @@ func (m *Machine) Leave(now time.Time, life, incarnation uint64) []Effect {
 	m.advanceClock(now)
 	if r, err := m.liveSession(life, incarnation); err == nil {
 		m.endSession(r, Left, "")
+	}
+	return m.takeEffects()
+}
+
+// Dismiss ends a session, and gives its node the reason as that of a refusal. It ignores a session that is unknown or over.
+func (m *Machine) Dismiss(now time.Time, life, incarnation uint64, reason string) []Effect {
+	m.advanceClock(now)
+	if r, err := m.liveSession(life, incarnation); err == nil {
+		m.endSession(r, Left, reason)
 	}
 	return m.takeEffects()
 }

@@ -89,6 +89,7 @@ func (m *Member) IsCommand() bool {
 }
 
 // PredatesRetention reports whether the member is of a release that knows nothing of feature level 7.
+// Hubs refuse such nodes, but old logs have them, and must be replayed as they were applied.
 func (m *Member) PredatesRetention() bool { return m.Version == "0.1.0" || m.Version == "0.3.0" }
 
 // Handles reports whether the member handles a kind of command.

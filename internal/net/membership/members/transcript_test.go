@@ -26,6 +26,8 @@ func TestTranscripts(t *testing.T) {
 }
 
 type player struct {
+	loadsAt uint64 // of the last operation "loads"
+
 	m   *Machine
 	now time.Time
 	out *bytes.Buffer
@@ -141,7 +143,8 @@ func (p *player) do(f []string) error {
 			fmt.Fprintf(p.out, "\t%s\n", show(m))
 		}
 	case "loads":
-		all := p.m.Loads()
+		all := maps.Collect(p.m.LoadsSince(p.loadsAt, true))
+		p.loadsAt = p.m.LoadsAt()
 		for _, l := range slices.Sorted(maps.Keys(all)) {
 			fmt.Fprintf(p.out, "\tlife %d: %d in flight\n", l, all[l].InFlight)
 		}

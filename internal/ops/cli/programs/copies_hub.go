@@ -56,8 +56,8 @@ func newStateHub(s *settings.Settings, binary string, errs io.Writer) (*stateHub
 		Hub: s.Hub, Token: s.Token, Credentials: s.Credentials, TLS: s.TLS, Cluster: s.Cluster,
 		Role: relay.Copy, Name: s.State, Build: fmt.Sprintf("%x", hash.Sum(nil)), ProcessName: s.Name, TTL: s.Lease,
 		Version: readVersion(file), OneActive: launch.Sharing(s.Copies).HasOneActive(),
-		Patience: s.EffectivePatience(nil), Roles: launch.Sharing(s.Copies).SettingWithRoles(), Hides: len(s.Copies.Hidden) > 0,
-		Notify: func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
+		Patience: s.EffectivePatience(nil),
+		Notify:   func(line string) { _, _ = fmt.Fprintln(errs, "distgear:", line) },
 	}}, nil
 }
 

@@ -57,12 +57,7 @@ func (h *remoteHub) beginDirectRun(ctx context.Context, config relay.Config) err
 	}
 
 	coordinator.Close()
-	switch _, isDirect := errors.AsType[*relay.BypassError](err); {
-	case errors.Is(err, relay.ErrNoBypass):
-		d.isWanted = false
-		h.notify(relay.ErrNoBypass.Error() + ", so all traffic passes through it; upgrade the hubs")
-		return nil
-	case config.Role == relay.First && (isDirect || errors.Is(err, relay.ErrRefused)):
+	if _, isDirect := errors.AsType[*relay.BypassError](err); config.Role == relay.First && (isDirect || errors.Is(err, relay.ErrRefused)) {
 		return nil // the run has begun elsewhere
 	}
 	return err

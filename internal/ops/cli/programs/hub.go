@@ -373,19 +373,9 @@ func (a *app) agentCmd() *cobra.Command {
 	}
 }
 
-// versionWithoutHeap is what release 0.2.0 calls itself. Its processes hold all shared objects, and
-// need no heap at the hub.
-const versionWithoutHeap = "0.1.0"
-
-// canRunBundleOf reports whether this command can run the woven part of a file that the given
-// version has built.
-func canRunBundleOf(version string) bool {
-	return version == distgear.Version || version == versionWithCopies || version == versionWithoutHeap
-}
-
 // runBundle runs a built program as one process of a run. args begins with the program's name.
 func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []string) error {
-	if !canRunBundleOf(program.Version) {
+	if program.Version != distgear.Version && program.Version != versionWithCopies {
 		return command.Errorf(command.NeverRan, "%s was built by distgear %s, but the one on PATH is %s: use the same version", args[0], program.Version, distgear.Version)
 	}
 
@@ -447,11 +437,7 @@ func (a *app) runBundle(ctx context.Context, program *bundle.Unpacked, args []st
 	if err != nil {
 		return err
 	}
-	remote.config.WithoutHeap, remote.programHash = program.Version == versionWithoutHeap, program.Hash
-	if remote.direct.isWanted && program.Version != distgear.Version { // its members may have an agent of that release
-		remote.direct.isWanted = false
-		a.warnf("%s was built by distgear %s, which does not support direct runs, so all traffic passes through the hub", args[0], program.Version)
-	}
+	remote.programHash = program.Hash
 	m, err := a.callMachines(ctx, hostFlags{}, remote)
 	if err != nil {
 		return err

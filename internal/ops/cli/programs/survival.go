@@ -9,10 +9,7 @@ import (
 	"github.com/distgear/distgear/internal/program/build"
 	"github.com/distgear/distgear/internal/program/bundle"
 	"github.com/distgear/distgear/internal/program/launch"
-	"github.com/distgear/distgear/internal/program/relay"
 )
-
-var _ launch.LimitedLink = (*relay.Process)(nil)
 
 func survivalOf(setting settings.Survive) launch.Survival {
 	switch setting {

@@ -159,7 +159,7 @@ func holdersAreNamed(t *testing.T, s *watchedState) {
 }
 
 func oneActiveCopyIsSeen(t *testing.T, s *watchedState) {
-	s.sharing.Active, s.at.run.Roles, s.at.run.OneActive = protocol.ActiveOne, "active: one", true
+	s.sharing.Active, s.at.run.OneActive = protocol.ActiveOne, true
 	s.copiedServer = s.withStateAt(s.at.run)
 	a := s.startAs(t, "a")
 	a.expect(t, "lock x", "ok")

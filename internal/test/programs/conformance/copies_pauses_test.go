@@ -51,7 +51,7 @@ func TestPauses(t *testing.T) {
 			m := &mending{t: t, tool: tool, hubs: startHubProcesses(t, tool, test.hubs), server: server}
 			m.server.sharing.Active = test.active
 			m.server = m.server.withStateAt(relay.Config{
-				Hub: strings.Join(m.hubs.addresses, ","), Name: "shop", Build: "one", TTL: testkit.TTL, Roles: m.server.sharing.SettingWithRoles(),
+				Hub: strings.Join(m.hubs.addresses, ","), Name: "shop", Build: "one", TTL: testkit.TTL,
 			})
 			test.run(m)
 		})

@@ -20,7 +20,6 @@ import (
 // A wantCounter is a hub that counts the Wants of its copies, and what it asks of them for guesses.
 type wantCounter struct {
 	launch.Hub
-	isOld                 bool // it tells its copies of no feature level
 	waits, guesses, pleas atomic.Int64
 }
 
@@ -31,16 +30,8 @@ func (s *copiedServer) countWants() *wantCounter {
 }
 
 func (h *wantCounter) Attach(ctx context.Context, conn net.Conn) (launch.Link, error) {
-	link, err := h.Hub.Attach(ctx, &countedConn{Conn: conn, counter: h})
-	if err == nil && h.isOld {
-		link = oldLink{link}
-	}
-	return link, err
+	return h.Hub.Attach(ctx, &countedConn{Conn: conn, counter: h})
 }
-
-type oldLink struct{ launch.Link }
-
-func (oldLink) HasStateTools() bool { return false }
 
 type countedConn struct {
 	net.Conn
@@ -165,7 +156,7 @@ func TestSweeps(t *testing.T) {
 	for name, test := range sampleOfMap(t, 3, map[string]func(sweepTrial){
 		"a few sessions move alone": testFewSessions, "tokens come back together": testWayBack, "a held lock stays": testHeldLockStays,
 		"locks follow each other": testLocksInARow, "all at once": testSweepsAtOnce,
-		"an older copy": testOlderCopy, "one lock": testOneLock,
+		"one lock": testOneLock,
 	}) {
 		t.Run(name, func(t *testing.T) { test(newSweepTrial(t, built, "fill slice 1000")) })
 	}
@@ -213,23 +204,6 @@ func testFewAbsent(s sweepTrial) {
 	s.expectAtMost(s.a, "sweep lock", "10000 100", 10, 100)
 	if waits, _ := s.count(serve); waits > 20 {
 		s.Errorf("100 sessions have come back with %d waits", waits)
-	}
-}
-
-// A copy that does not say that it knows guesses stands for one of release 0.3.0.
-func testOlderCopy(s sweepTrial) {
-	server := s.server
-	counter := server.countWants()
-	counter.isOld = true
-	older := server.start(s.T)
-	for _, line := range []string{"touch 100 100", "read 900", "unread 900"} {
-		older.expect(s.T, line, "ok")
-	}
-
-	s.b.expect(s.T, "sweep count", "1000 1100")
-	s.b.expect(s.T, "sweep write", "1000 1000")
-	if toOlder, toOthers := counter.pleas.Load(), s.counter.pleas.Load(); toOlder > 0 || toOthers < 1500 {
-		s.Errorf("the older copy has heard of %d guesses, and the others of %d", toOlder, toOthers)
 	}
 }
 

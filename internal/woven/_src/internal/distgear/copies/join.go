@@ -72,7 +72,7 @@ func (j *joinState) join() {
 	if runtime.DGHasOneActive {
 		standby.standBy()
 	} else {
-		member.Send(&protocol.Message{Kind: protocol.Enter, Count: protocol.UnderstandsRoles, Needs: protocol.CanPause | member.NeedsForGuesses()})
+		member.Send(&protocol.Message{Kind: protocol.Enter, Count: protocol.UnderstandsRoles, Needs: protocol.CanPause | protocol.KnowsGuesses})
 		member.Flush()
 	}
 	member.Park(&j.hasTurn)

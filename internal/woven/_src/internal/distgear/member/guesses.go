@@ -79,14 +79,6 @@ type guessBook struct {
 
 var guesses guessBook
 
-// NeedsForGuesses returns what the Needs of a copy's first Enter say about guesses.
-func NeedsForGuesses() protocol.Needs {
-	if settings.stateTools {
-		return protocol.KnowsGuesses
-	}
-	return 0
-}
-
 // currentTrail returns the trail of the calling goroutine, or nil.
 func currentTrail() *trail {
 	place, request := runtime.DGTrail()
@@ -115,7 +107,7 @@ func ownTrail() *trail {
 
 // NoteRange precedes the calling goroutine's range over a large map. The caller holds the lock.
 func NoteRange(entries uint64) {
-	if settings.stateTools && !runtime.DGHasOneActive {
+	if runtime.DGIsCopy && !runtime.DGHasOneActive {
 		tr := ownTrail()
 		tr.Expect(entries)
 		tr.usedAt = runtime.DGNow()
@@ -125,7 +117,7 @@ func NoteRange(entries uint64) {
 // noteNeed precedes a use of a lock or word that takes the slow path, and the wait for its token. It returns the
 // goroutine's trail if the use is a part of that, and then noteArrival must follow the wait.
 func (t *token) noteNeed(needed right, access runtime.DGAccess) *trail {
-	if !settings.stateTools || t.own {
+	if !runtime.DGIsCopy || t.own {
 		return nil
 	}
 

@@ -42,7 +42,7 @@ const lazyResult = 64 << 10
 
 // noteIfResult precedes the declaration of an object.
 func (o *object) noteIfResult() {
-	if draft.isStoring && o.size >= lazyResult && o.kind == memoryObject && o.layout.plain && settings.lazyResults {
+	if draft.isStoring && o.size >= lazyResult && o.kind == memoryObject && o.layout.plain && !runtime.DGIsCopy {
 		o.isResult = true
 	}
 }

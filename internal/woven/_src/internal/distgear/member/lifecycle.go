@@ -33,11 +33,7 @@ type runSettings struct {
 	activity              bool // somebody may watch the run: see activity.go
 	progress              bool // see progress.go; activity implies it
 	losses                bool // see farewell.go
-	notices               bool // the hub knows protocol.Notice
-	lazyResults           bool // see protocol.ModeLazyResults
 	home, spread, repeat  []string
-
-	stateTools bool // in a copy: see protocol.ModeStateTools
 }
 
 var settings runSettings
@@ -50,8 +46,6 @@ func (s *runSettings) configure(modes, home, spread, repeat string) {
 	s.verify = lite.Contains(list, protocol.ModeVerify)
 	s.race = lite.Contains(list, protocol.ModeRace)
 	s.losses = lite.Contains(list, protocol.ModeLosses)
-	s.notices = lite.Contains(list, protocol.ModeNotices)
-	s.lazyResults = lite.Contains(list, protocol.ModeLazyResults)
 	s.activity = lite.Contains(list, protocol.ModeWatched)
 	s.progress = s.activity || lite.Contains(list, protocol.ModeProgress)
 	s.home, s.spread, s.repeat = lite.SplitList(home), lite.SplitList(spread), lite.SplitList(repeat)
@@ -65,7 +59,6 @@ func (s *runSettings) configure(modes, home, spread, repeat string) {
 
 // openRuntime follows the settings. From then on the runtime's hooks call this package, and service sends.
 func openRuntime() {
-	settings.stateTools = runtime.DGIsCopy && lite.Contains(lite.SplitList(runtime.DGSetting(protocol.EnvModes)), protocol.ModeStateTools)
 	runtime.DGTwinAll = settings.verify
 	runtime.DGSetProcess(self)
 	joined = true

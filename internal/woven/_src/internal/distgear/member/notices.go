@@ -29,9 +29,6 @@ func sendNotice(to uint32, body []byte) {
 
 // newNotice returns the message for a notice.
 func newNotice(to uint32, body []byte) *protocol.Message {
-	if !settings.notices {
-		return disguiseNotice(to, body)
-	}
 	return &protocol.Message{Kind: protocol.Notice, Process: to, Body: body}
 }
 
@@ -61,35 +58,5 @@ func handleNotice(from uint32, body []byte) {
 		children.noteProcessors(from, &r)
 	case noticeCommandEnded:
 		children.noteReport(&r)
-	}
-}
-
-// The rest of this file is for hubs below feature level 8, which do not know protocol.Notice. There a notice
-// travels as a goroutine with this name, which is no function's.
-const nameOfDisguise = "a notice"
-
-// disguiseNotice lets the goroutine finish in the commit that starts it, so that the hub keeps no copy.
-func disguiseNotice(to uint32, body []byte) *protocol.Message {
-	var addressed protocol.Writer
-	addressed.Uint(uint64(to))
-	g := protocol.Goroutine{ID: nextGoroutineID(), To: to, Name: nameOfDisguise, Body: append(addressed, body...)}
-	return &protocol.Message{Kind: protocol.Commit, Starts: []protocol.Goroutine{g}, Finished: []uint64{g.ID}}
-}
-
-// handleStart takes a goroutine that the hub has handed to this process, or a notice in that disguise.
-func handleStart(g *protocol.Goroutine, arrive arrival) {
-	if settings.notices || g.Name != nameOfDisguise {
-		AddNews()
-		admit(g, arrive)
-		return
-	}
-
-	// The hub takes every Start for work, and returns to home what was meant for a member that is gone.
-	saidIdle = false
-	restartVacancy()
-	r := protocol.Reader{Rest: g.Body}
-	to := uint32(r.Uint())
-	if to == self {
-		handleNotice(protocol.Maker(g.ID), r.Rest)
 	}
 }

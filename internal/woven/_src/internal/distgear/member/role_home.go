@@ -44,7 +44,8 @@ func (r homeRole) handle(m protocol.Message) {
 		r.partOfRun.handle(&m)
 	case protocol.Start:
 		for i := range m.Starts {
-			handleStart(&m.Starts[i], (*task).arriveAtHome)
+			AddNews()
+			admit(&m.Starts[i], (*task).arriveAtHome)
 		}
 	case protocol.Left:
 		r.handleLeft(m.Process)

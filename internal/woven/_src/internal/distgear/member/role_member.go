@@ -25,7 +25,8 @@ func (r memberRole) handle(m protocol.Message) {
 		moves.welcome(m.Process)
 	case protocol.Start:
 		for i := range m.Starts {
-			handleStart(&m.Starts[i], (*task).arriveInMember)
+			AddNews()
+			admit(&m.Starts[i], (*task).arriveInMember)
 		}
 	case protocol.Left:
 		noteLeft(m.Process)

@@ -157,7 +157,7 @@ func releaseSpares(leaving []plea) {
 	}
 
 	var group *departure
-	if settings.stateTools && len(leaving) >= leastDeparture {
+	if runtime.DGIsCopy && len(leaving) >= leastDeparture {
 		group = new(departure)
 	}
 	for _, p := range leaving {

@@ -57,13 +57,10 @@ func ListStatistics(find CounterFinder, list uint64) {
 	b := &statistics
 	b.find, b.list = find, list
 
-	switch {
-	case runtime.DGHasOneActive:
+	if runtime.DGHasOneActive {
 		b.held = protocol.UseAlone
-	case settings.stateTools:
+	} else {
 		b.sendWant(protocol.NoUse)
-	default:
-		b.held = protocol.UseByWord // some hub would not understand a Want
 	}
 }
 

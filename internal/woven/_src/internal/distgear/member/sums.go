@@ -59,7 +59,7 @@ func (t *token) acquireFor(access runtime.DGAccess) {
 	}
 
 	var trail *trail
-	if settings.stateTools && widthOfAddition(access) == 0 {
+	if runtime.DGIsCopy && widthOfAddition(access) == 0 {
 		needed, _ := t.rightFor(access)
 		trail = t.noteNeed(needed, access)
 	}
