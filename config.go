@@ -139,7 +139,7 @@ type Config struct {
 	NoDirect bool
 
 	// MaxLevel keeps the feature level of a hosted hub's cluster from rising above it, so that the hubs
-	// of an earlier release can return after an upgrade. It is at least 2. Zero means no limit.
+	// of an earlier release can return after an upgrade. It is at least 11. Zero means no limit.
 	MaxLevel int
 
 	// EncryptionKeys encrypt the values of events, actions and tasks before they leave this process, so that hubs,

@@ -70,7 +70,7 @@ type Info struct {
 	Failures uint64 `json:"failures,omitempty"`
 
 	// States counts the tasks that [Ops.Tasks] lists, by TaskInfo.State. An archived task counts for up to a minute
-	// after its retention. States is nil if the hub or node that has the queue is of an earlier release.
+	// after its retention.
 	States map[string]int `json:"states,omitempty"`
 
 	// Uncounted is the number of ended tasks that States lacks, because they were archived below feature level 11.

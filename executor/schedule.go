@@ -203,7 +203,7 @@ func querySchedules(ctx context.Context, n *distgear.Node, executor, name string
 				return
 			}
 			for _, s := range p.Page.Schedules {
-				if (name == "" || s.Name == name) && !yield(s, nil) { // an older hub returns all schedules
+				if !yield(s, nil) {
 					return
 				}
 			}

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
-	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/audit"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
@@ -90,7 +88,7 @@ func (h *handler) orderStop(r *http.Request, reason string) (status.Run, *proble
 		return run, conflict("the program run %q has ended already", run.Name)
 	case !run.Reports:
 		return run, conflict("the processes of %q do not report to the hub, so they cannot be stopped from here: "+
-			"an older release of DistGear has built them; send a signal to the home process instead", run.Name)
+			"send a signal to the home process instead", run.Name)
 	}
 
 	by := cmp.Or(audit.Who(ctx), "a client at "+r.RemoteAddr)
@@ -144,9 +142,6 @@ func (b nodeBackend) listPrograms(ctx context.Context, q ledger.Query) (*status.
 
 	q.What = ledger.Programs
 	answer, err := node.Inspect(ctx, q)
-	if strings.HasPrefix(answer.Error, "there are no ") || err == nil && answer.Programs == nil {
-		return nil, fmt.Errorf("%w: the hub runs an older release, which keeps no record of program runs", distgear.ErrNoNode)
-	}
 	return answer.Programs, err
 }
 

@@ -62,7 +62,7 @@ func TestPrograms_ShowAndStop(t *testing.T) {
 			{"POST", "/a%2Fb/stop", `{"reason":"enough"}`, 200, `: enough"`},
 			{"POST", "/a%2Fb/stop", "", 409, "has ended already"},
 			{"POST", "/deaf/stop", "", 202, `"state":"running"`},
-			{"POST", "/old/stop", "", 409, "an older release"},
+			{"POST", "/old/stop", "", 409, "do not report to the hub"},
 			{"POST", "/a/stop", "", 404, "not-found"},
 		} {
 			if a := do(t, h, c.method, "/v1/programs"+c.path, c.body); a.status != c.status || !strings.Contains(a.body, c.want) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
@@ -129,22 +128,10 @@ func (b nodeBackend) askAboutState(ctx context.Context, q status.StateRequest) (
 		return answerWithoutStates(q, "the gateway's node has no hub, and so no states")
 	}
 
-	switch err = node.AskHub(ctx, ledger.KindState, q, &answer); {
-	case err != nil && strings.Contains(err.Error(), "does not serve "+ledger.KindState):
-		return answerWithoutStates(q, "the hub runs an older release, which keeps no states")
-	case answer.Error != nil:
-		return answer, explainUnknownVerb(answer.Error)
+	if err = node.AskHub(ctx, ledger.KindState, q, &answer); answer.Error != nil {
+		return answer, answer.Error
 	}
 	return answer, err
-}
-
-// explainUnknownVerb replaces the error with which an older hub answers a verb that it lacks, as during an upgrade of
-// three hubs. That hub calls the request bad, although the client has made no mistake. Other errors stay as they are.
-func explainUnknownVerb(failure *status.StateError) *status.StateError {
-	if failure.Cause != status.BadRequest || !strings.HasPrefix(failure.Text, "this hub cannot ") {
-		return failure
-	}
-	return status.StateErrorf(status.Conflict, "the hub that decides runs an older release, which cannot do this with a state; upgrade all hubs")
 }
 
 func answerWithoutStates(q status.StateRequest, why string) (status.StateAnswer, error) {

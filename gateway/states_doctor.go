@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"strings"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/status"
@@ -35,7 +34,7 @@ func (b nodeBackend) checkStates(ctx context.Context, h *shared.Health) {
 	}
 
 	answer, err := nodeapi.Of(b.node).Inspect(ctx, ledger.Query{What: ledger.StateHealth})
-	if err != nil && !strings.Contains(err.Error(), "there are no "+ledger.StateHealth) { // which an older hub answers
+	if err != nil {
 		h.Notes = append(h.Notes, shared.Finding{Code: "suspect", What: "the states of copies were not checked: " + err.Error(), Do: "ask again"})
 	}
 	if answer.States == nil {

@@ -86,15 +86,3 @@ func TestStates_ThereAreNone(t *testing.T) {
 		do(t, h, "POST", "/v1/states/shop/drop", "").problem(t, 404, "not-found", "never ran")
 	})
 }
-
-func TestStates_AnOlderHubIsNamedAsTheCause(t *testing.T) {
-	for text, want := range map[string]int{
-		`this hub cannot "copies" a state`: 409, // the words of release 0.3.0
-		"the path has no end":              400,
-	} {
-		p := problemOfState(explainUnknownVerb(&status.StateError{Cause: status.BadRequest, Text: text}), status.ListCopies)
-		if p.Status != want || strings.Contains(p.Detail, "upgrade all hubs") != (want == 409) {
-			t.Errorf("%s: %d %s", text, p.Status, p.Detail)
-		}
-	}
-}

@@ -240,9 +240,6 @@ func (b nodeBackend) takeTransferStep(ctx context.Context, step status.TransferS
 	}
 
 	reply, err := node.Ask(ctx, ledger.KindTransfer, status.EncodeTransfer(step, data))
-	if err != nil && strings.Contains(err.Error(), "does not serve "+ledger.KindTransfer) {
-		return answer, nil, status.StateErrorf(status.Conflict, "the hub runs an older release, which cannot export or import a state; upgrade it")
-	}
 	if err == nil {
 		answer, data, err = status.DecodeTransfer[status.TransferAnswer](reply)
 	}

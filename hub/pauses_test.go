@@ -2,21 +2,15 @@ package hub_test
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/hub"
-	"github.com/distgear/distgear/internal/ledger/proto"
-	"github.com/distgear/distgear/internal/machine/taskqueue"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	expect "github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
-	"github.com/distgear/distgear/shared"
 )
 
 var (
@@ -75,26 +69,4 @@ func TestPauses_AreInSnapshots(t *testing.T) {
 		task, _ := executor.Operate(n).Task(ctx, "jobs", "task")
 		return task.State == "ok" && expect.FindRun(t, n, "before").State == record.OK && expect.FindRun(t, n, "after").State == record.OK
 	})
-}
-
-func TestPauses_NameOwnersThatWouldIgnoreThem(t *testing.T) {
-	t.Parallel()
-	ctx, h := t.Context(), startHub(t, hub.Config{Listen: "127.0.0.1:0"})
-	n, older := joinTrips(t, h), testcluster.Join(t, distgear.Config{Name: "older", Hub: h.URL(), Logger: quiet()})
-	offer := taskqueue.AppendOffer(nil, &taskqueue.Offer{Kinds: []string{"trip"}, Slots: 1})
-	_, err := nodeapi.Of(older).Ledger.Object(proto.KindExecutor, proto.RunsExecutor, 0, nil).Do(ctx, proto.Op{Verb: proto.VerbWorkerOffer, Val: offer}, false)
-	expect.OK(t, err)
-
-	_, err = n.Pause(ctx, pauseOfToll)
-	expect.Fail(t, err, distgear.ErrInvalid, "older", "would still send")
-
-	forced := pauseOfToll
-	forced.Force = true
-	_, err = n.Pause(ctx, forced)
-	expect.OK(t, err)
-	health, err := shared.Doctor(ctx, n)
-	expect.OK(t, err)
-	if !slices.ContainsFunc(health.Findings, func(f shared.Finding) bool { return f.Code == "paused" && strings.Contains(f.What, "older") }) {
-		t.Errorf("doctor has the findings %+v", health.Findings)
-	}
 }

@@ -26,8 +26,7 @@ type PauseRequest struct {
 	// Reason is shown with the pause, up to 200 bytes of it. Only a dry run and a resumption need none.
 	Reason string
 
-	// Force pauses an event, an action or a key that the cluster does not know. It also pauses while nodes of
-	// earlier releases own runs, although these do not hold back steps.
+	// Force pauses an event, an action or a key that the cluster does not know.
 	Force bool
 
 	// DryRun changes nothing, and reports what would be done.

@@ -24,9 +24,7 @@ func (h *Health) checkPauses(ctx context.Context, n *distgear.Node) {
 		return
 	}
 
-	holdsSteps := false
 	for i, p := range page.Pauses {
-		holdsSteps = holdsSteps || p.Event == ""
 		if p.Key != "" {
 			p.Key = fault.Quotable(ctx, p.Key)
 		}
@@ -35,9 +33,6 @@ func (h *Health) checkPauses(ctx context.Context, n *distgear.Node) {
 				p.PauseTarget, time.UnixMilli(p.Since).UTC().Format(time.DateTime+" MST"), fault.Quotable(ctx, p.Reason), p.Waiting),
 				"`distgear pauses` lists all pauses, and `distgear resume` ends one")
 		}
-	}
-	if holdsSteps && len(page.Unaware) > 0 {
-		h.addFinding("paused", "paused steps are still sent by "+fault.Names(page.Unaware)+", whose release knows no pauses", "upgrade the library there, or stop these nodes")
 	}
 
 	if since := time.UnixMilli(page.Erasure.Oldest); page.Erasure.Oldest != 0 && !h.Alone {

@@ -61,11 +61,6 @@ func (s *State) pagePauses(p *proto.Page, q proto.Query) {
 			all[i].Waiting, _ = countHeld(all[i].PauseTarget)
 		}
 		page.Pauses = all
-
-		unaware := runs.Queue().WorkersWithout(runlog.PausesLabel)
-		for _, id := range unaware[:min(len(unaware), maxOpeners)] {
-			page.Unaware = append(page.Unaware, s.nodeName(id))
-		}
 	}
 
 	if t := q.Target; t != nil {

@@ -76,9 +76,6 @@ type PausesPage struct {
 	Pauses []Pause `json:"pauses,omitempty"` // with Query.Target, only the pause of that
 	Total  int     `json:"total,omitempty"`  // of all pauses
 
-	// Unaware names owners of runs that are too old to hold back paused steps, at most 16.
-	Unaware []string `json:"unaware,omitempty"`
-
 	Erasure Erasure `json:"erasure,omitzero"` // for doctor, which thus needs no further query
 
 	// These describe Query.Target, paused or not.

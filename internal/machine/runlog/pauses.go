@@ -10,7 +10,7 @@ import (
 // DurablePrefix begins the kind by which a node announces that it handles an event durably. The event's name follows.
 const DurablePrefix = "_durable:"
 
-// PausesLabel is the label in the offer of an owner that holds back paused steps.
+// PausesLabel is the label in the offer of each owner. Without it, a hub of 0.5.0 reports that the owner ignores pauses.
 const PausesLabel = "distgear:pauses"
 
 // A PauseTarget is what a pause holds back: an event or an action, a key, or one of the first two with a key.

@@ -5,8 +5,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-
-	"github.com/distgear/distgear/internal/machine"
 )
 
 // A pause keeps the lanes of a kind or a key out of their queues, as the holder of a key does. The tasks stay ready
@@ -192,16 +190,6 @@ func (m *Machine[V]) Kinds() (kinds []string) {
 		kinds = append(kinds, w.offer.Kinds...)
 	}
 	return kinds
-}
-
-// WorkersWithout returns the sorted sessions of the workers that take tasks and lack a label.
-func (m *Machine[V]) WorkersWithout(label string) (all []machine.Session) {
-	for _, s := range m.dispatch.sortedSessions() {
-		if o := &m.dispatch.workers[s].offer; o.Slots > 0 && o.Labels[label] == "" {
-			all = append(all, s)
-		}
-	}
-	return all
 }
 
 func (w *writer[V]) pauses(p *Pauses) {

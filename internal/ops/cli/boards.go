@@ -84,15 +84,13 @@ func (a *app) printBoardOrder(raw json.RawMessage, name, verb, note string) erro
 	}
 
 	var answer struct {
-		Found *blackboard.Status `json:"found"`
+		Found blackboard.Status `json:"found"`
 	}
 	if err := a.decode(raw, &answer); err != nil {
 		return err
 	}
 
 	switch s := answer.Found; {
-	case s == nil: // the gateway is of an earlier release
-		note = "stored: `distgear boards show %s` shows whether a node follows the order"
 	case s.Controller == "":
 		note = "stored, but no node runs %s: the order waits until a program calls Run or Serve"
 	case verb == "step" && s.State == blackboard.StateStopped && s.Pending == 0:

@@ -353,7 +353,7 @@ func (c *client) send(ctx context.Context, method, path string, body []byte, fil
 			return nil, command.Errorf(command.NeverRan, "%w\n%s", p.err(), why)
 		}
 		if other, ok := moveSlashesToQuery(path); ok && strings.HasSuffix(p.Type, "#not-found") {
-			// A proxy has decoded the slashes. This form is only the second try, since older gateways refuse it.
+			// A proxy has decoded the slashes.
 			return c.do(ctx, method, other, body, accept)
 		}
 		return nil, p.err()

@@ -72,7 +72,7 @@ func (c *client) findConsole(ctx context.Context) error {
 	defer resp.Body.Close()
 
 	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
-		return command.Errorf(command.NeverRan, "%s has no console (%s): it may be from an earlier release", c.base, resp.Status)
+		return command.Errorf(command.NeverRan, "%s has no console (%s)", c.base, resp.Status)
 	}
 	return nil
 }

@@ -42,11 +42,6 @@ func (a *app) doctorCmd() *cobra.Command {
 				return err
 			}
 
-			// The hub makes the checks. 0.3.0 is the only release that keeps states and does not check them.
-			if h.Hub.Version == "0.3.0" {
-				a.PrintNote("a hub of 0.3.0 does not check the states of copies, so a stuck lock or copies that crash go unnoticed; upgrade the hubs")
-			}
-
 			if !h.Well {
 				return command.Errorf(command.Failed, "findings: %d", len(h.Findings))
 			}

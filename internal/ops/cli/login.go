@@ -188,7 +188,7 @@ func (a *app) tokenCmd() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			token := "dg_" + rand.Text()
 			entry := fmt.Sprintf("%q:\n  may: %s\n  token: %s", args[0], strings.Join(may, ", "), rights.Hash(token))
-			granted, err := rights.ParseRights(may)
+			_, err := rights.ParseRights(may)
 			if err == nil {
 				_, err = rights.Parse([]byte(entry))
 			}
@@ -196,12 +196,6 @@ func (a *app) tokenCmd() *cobra.Command {
 				return command.Errorf(command.Usage, "%w", err)
 			}
 
-			if granted&(rights.Metrics|rights.Observe) != 0 {
-				a.PrintNote("upgrade all hubs before you add this entry: a hub of 0.3.0 rejects the whole file because of it")
-			}
-			if granted&rights.Backup != 0 {
-				a.PrintNote("upgrade all hubs before you add this entry: a hub that does not know the right backup refuses the whole file")
-			}
 			if a.JSON {
 				b, _ := json.Marshal(map[string]string{"token": token, "entry": entry}) // strings only
 				return a.PrintResult(string(b))

@@ -51,7 +51,7 @@ func (a *app) pauseCmd() *cobra.Command {
 
 	r.addFlags(c)
 	c.Flags().StringVar(&r.Reason, "reason", "", "`reason` that the list of pauses shows")
-	c.Flags().BoolVar(&r.Force, "force", false, "pause a name or key that the cluster does not know, or although older nodes would still send steps")
+	c.Flags().BoolVar(&r.Force, "force", false, "pause a name or key that the cluster does not know")
 	return c
 }
 

@@ -170,7 +170,7 @@ func runHeadRows(run *status.Run) [][]string {
 	}
 	rows = append(rows, []string{"began", run.Began.Local().Format(time.DateTime)}, []string{"build", run.Build}, []string{"durable", strconv.FormatBool(run.Durable)})
 	if !run.Reports {
-		rows = append(rows, []string{"reports", "none: an older release of DistGear has built the program"})
+		rows = append(rows, []string{"reports", "none yet"})
 	}
 	return rows
 }
@@ -255,7 +255,7 @@ func workerRows(workers []status.Worker) [][]string {
 // programTables returns the tables that follow the list of nodes: the processes of the program runs
 // that go on, and the standing workers.
 func programTables(ctx context.Context, cl *client, f *nodeFilter) [][]string {
-	// Neither handles anything. A gateway or hub of an older release lists only nodes.
+	// Neither handles anything.
 	var list status.List
 	if f.handles != "" || cl.call(ctx, "GET", "/v1/programs?limit=1000", nil, &list) != nil {
 		return nil

@@ -117,10 +117,6 @@ func (a *app) raise(ctx context.Context, cl *client, r raiseRequest) error {
 
 	path := "/v1/events/" + url.PathEscape(r.event) + "?"
 	out, status, err := cl.raise(ctx, path+q.Encode(), r.input)
-	if err != nil && strings.Contains(err.Error(), `unknown query parameter "strict"`) { // an older gateway; nothing ran
-		q.Del("strict")
-		out, status, err = cl.raise(ctx, path+q.Encode(), r.input)
-	}
 
 	if err == nil && r.async && r.debounce.Key != "" {
 		r.id = joinedRun(ctx, cl, r.id)

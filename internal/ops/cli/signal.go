@@ -14,7 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/ops/cli/show"
 )
 
-// signalBody is the body of a request that signals a run. An older gateway knows only the first two fields.
+// signalBody is the body of a request that signals a run.
 type signalBody struct {
 	Name  string          `json:"name"`
 	Value json.RawMessage `json:"value,omitempty"`

@@ -90,13 +90,10 @@ func (a *app) stateShowCmd() *cobra.Command {
 		Use: "show NAME [PATH]", Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
 			q := url.Values{"path": args[1:], "limit": {strconv.Itoa(limit)}, "depth": {strconv.Itoa(depth)}, "after": {after}}
-			raw, err := a.callAboutState(c, "GET", args[0], "?"+q.Encode(), nil)
-
-			// A gateway of an earlier release refuses the parameter, and reports no renaming.
-			var first status.StateValue
-			if err == nil && newNames && json.Unmarshal(raw, &first) == nil && len(first.Renamed) > 0 {
-				raw, err = a.callAboutState(c, "GET", args[0], "?names=new&"+q.Encode(), nil)
+			if newNames {
+				q.Set("names", "new")
 			}
+			raw, err := a.callAboutState(c, "GET", args[0], "?"+q.Encode(), nil)
 			if err != nil {
 				return err
 			}
@@ -173,8 +170,6 @@ func (a *app) printStateLocks(raw json.RawMessage, onlyHeld bool) error {
 	}
 
 	switch {
-	case onlyHeld && list.Held == nil:
-		return command.Errorf(command.NeverRan, "the hub or its gateway is from an older release, which does not know who holds a lock; upgrade the hubs")
 	case onlyHeld:
 		return a.printHeldLocks(&list)
 	case len(list.Held) > 0 && a.JSON: // scripts expect one kind of line

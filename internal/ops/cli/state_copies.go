@@ -137,7 +137,7 @@ func notesOnCopies(state *status.StateCopies) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%d different builds are running", len(builds)))
 	}
 	if slices.ContainsFunc(state.Copies, func(c status.Copy) bool { return !c.Reports }) {
-		notes = append(notes, "a copy without a host has sent no report: it is just starting, or an older release has built it")
+		notes = append(notes, "a copy without a host has sent no report: it is just starting")
 	}
 
 	if i := slices.IndexFunc(state.Ends, func(e status.CopyEnd) bool { return e.IsCrash() }); i >= 0 {

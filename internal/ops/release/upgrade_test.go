@@ -28,7 +28,7 @@ var (
 
 const (
 	token         = "secret of the test"
-	previousLevel = 10 // the feature level of the release before
+	previousLevel = 11 // the feature level of the release before
 )
 
 // TestUpgrade takes three hubs and two nodes from the release before to this one and back, one
@@ -96,7 +96,7 @@ func newUpgrade(t *testing.T) *upgrade {
 		u.startHub(i, "old")
 	}
 	for i := range u.hubs {
-		u.awaitHub(i, "old")
+		u.awaitHub(i)
 	}
 
 	var err error
@@ -188,21 +188,9 @@ func (u *upgrade) checkOldHubRefuses() {
 }
 
 // awaitHub waits as docs/operating/upgrading.md#procedure says.
-func (u *upgrade) awaitHub(i int, release string) {
+func (u *upgrade) awaitHub(i int) {
 	env := []string{"DISTGEAR_TOKEN=" + token, "DISTGEAR_GATEWAY=" + u.gateways[i]}
-	program := filepath.Join(u.dir, "new", "distgear")
-	if release == "new" {
-		run(u.t, u.dir, env, program, "ready", "--wait", testkit.Patience.String())
-		return
-	}
-
-	await(u.t, func() error {
-		report, err := output(u.t.Context(), u.dir, env, program, "doctor", "--json")
-		if !strings.Contains(report, `"standbys":2`) || strings.Contains(report, `"behind"`) {
-			return fmt.Errorf("doctor: %s: %w", report, err)
-		}
-		return nil
-	})
+	run(u.t, u.dir, env, filepath.Join(u.dir, "new", "distgear"), "ready", "--wait", testkit.Patience.String())
 }
 
 // replaceHubs replaces a standby, then the writer, then the remaining hub.
@@ -218,7 +206,7 @@ func (u *upgrade) replaceHubs(release string, flags ...string) {
 		u.t.Logf("without h%d: progress after %v; %s writes", i, time.Since(began).Round(time.Millisecond), u.ledger().Writer)
 
 		u.startHub(i, release, flags...)
-		u.awaitHub(i, release)
+		u.awaitHub(i)
 		u.commit()
 	}
 	u.awaitProgress()

@@ -39,14 +39,6 @@ func (s *Scrape) AddCluster(ctx context.Context, inspect Inspector, handled func
 
 	if summary, err := inspect(ctx, ledger.Query{What: proto.QuerySummary, Executor: durable.ExecutorName}); err == nil {
 		s.addObjects(&summary.Page, handled)
-		return
-	}
-
-	// An older hub has no summary. Take the first page of each list.
-	for _, what := range []string{proto.QueryObjects, proto.QueryQueues, proto.QueryExecutors} {
-		if first, err := inspect(ctx, ledger.Query{What: what, Limit: proto.MaxSummarized}); err == nil {
-			s.addObjects(&first.Page, handled)
-		}
 	}
 }
 
@@ -80,7 +72,7 @@ func (s *Scrape) addLedger(l *ledger.LedgerStatus) {
 	if l.Size != 0 {
 		s.add("distgear_ledger_size_bytes", "Size of the log, with its snapshot.", float64(l.Size))
 	}
-	if l.Sync != nil { // an older hub reports neither
+	if l.Sync != nil {
 		s.addHistogram("distgear_ledger_sync_duration_seconds", "Time from sending a round to the log until it is stored.", *l.Sync)
 		s.add("distgear_ledger_standby_lag_records", "Records that the slowest standby had not applied at its last beat.", float64(l.Lag))
 	}

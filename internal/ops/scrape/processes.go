@@ -12,7 +12,7 @@ import (
 // maxProcesses is how many processes of program runs a scrape describes.
 const maxProcesses = 1000
 
-// addProcesses adds the live processes of program runs. An older hub knows none.
+// addProcesses adds the live processes of program runs.
 func (s *Scrape) addProcesses(ctx context.Context, inspect Inspector) {
 	answer, err := inspect(ctx, ledger.Query{What: ledger.Programs, Limit: proto.MaxSummarized})
 	if err != nil || answer.Programs == nil {

@@ -257,22 +257,6 @@ func TestScrape_SilentHub(t *testing.T) {
 	})
 }
 
-func TestScrape_OlderHub(t *testing.T) {
-	var s Scrape
-	s.AddCluster(t.Context(), func(_ context.Context, q ledger.Query) (ledger.Inspection, error) {
-		if q.What == proto.QuerySummary {
-			return ledger.Inspection{}, errors.New("there are no summary")
-		}
-		return ledger.Inspection{Hub: &ledger.HubStatus{Ledger: ledger.LedgerStatus{Open: true}}, Page: *largeObjects()}, nil
-	}, nil)
-
-	expectLines(t, &s, `
-# TYPE distgear_map_faults_total counter
-distgear_map_disk_bytes{map="large"} 12884901888
-distgear_state_copies{state="shop"} 3
-distgear_program_last_collection_seconds{program="a/b"} 0.25`)
-}
-
 // TestScrape_NamesAgreeWithPageDashboardAndAlerts also checks the labels that queries select by.
 func TestScrape_NamesAgreeWithPageDashboardAndAlerts(t *testing.T) {
 	t.Parallel()

@@ -6,7 +6,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 )
 
-// addStateHealth adds what the copies of states have reported. An older hub knows nothing of that.
+// addStateHealth adds what the copies of states have reported.
 func (s *Scrape) addStateHealth(ctx context.Context, inspect Inspector) {
 	answer, err := inspect(ctx, ledger.Query{What: ledger.StateHealth})
 	if err != nil || answer.States == nil {

@@ -134,8 +134,6 @@ func checkNewPause(t runlog.PauseTarget, page *proto.PausesPage) error {
 		return err
 	case page.UnusedKey:
 		return repair.UnknownError(fmt.Sprintf("no open or recent durable run or task has the key %q", t.Key))
-	case len(page.Unaware) > 0 && t.Event == "":
-		return fmt.Errorf("%w: %s would still send the steps of %s: upgrade the library there", fault.ErrInvalid, fault.Names(page.Unaware), t)
 	}
 	return nil
 }
