@@ -11,6 +11,34 @@ type Holder interface {
 	// BeforeEffect is called before the handler does anything else that its run's journal does not record. It returns
 	// when all that the handler has seen is stored. If that fails, it ends the handler's context and returns why.
 	BeforeEffect() error
+
+	// RefuseRepeat returns the error for a change that each replay of the handler would repeat. It returns nil if no
+	// replay can follow.
+	RefuseRepeat(reason string) error
+
+	// ChangeOnce calls change and journals its result, or returns the result that the journal has for kind and identity.
+	// identity has no spaces.
+	ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error)
+}
+
+// repeatsKey is the context key of the command that AllowRepeats was called for.
+type repeatsKey struct{}
+
+// AllowRepeats returns a context for which GuardOf returns nil.
+func AllowRepeats(ctx context.Context) context.Context {
+	return context.WithValue(ctx, repeatsKey{}, CommandOf(ctx))
+}
+
+// GuardOf returns the Holder that must journal or refuse a change with ctx, or nil if there is none.
+func GuardOf(ctx context.Context) Holder {
+	c := CommandOf(ctx)
+	if c == nil {
+		return nil
+	}
+	if h := c.holder.Load(); h != nil && ctx.Value(repeatsKey{}) != c {
+		return *h
+	}
+	return nil
 }
 
 // BeforeEffect calls the Holder of the command that ctx belongs to, if there is one.

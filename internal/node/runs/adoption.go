@@ -20,7 +20,89 @@ import (
 //
 // Taking every such call for a new one would instead repeat a charge whose input has only gained a field.
 
-// planPair is a recorded plan that this owner has taken for a different plan of the handler.
+// adoptionState is the part of a replay that serves an adoption.
+type adoptionState struct {
+	handler    string // the goroutine that calls the handler
+	hasWaited  bool   // see hasSoughtEnough
+	hasNewWait bool   // the handler has waited for a signal that has no record
+
+	drops   bool // the journal is that of one goroutine, and was exact until this adoption: see dropSkipped
+	settled int  // replay.ordered[:settled] are claimed, dropped or passed over
+}
+
+// isAdopted reports whether an operator has decided that the run continues with a handler that differs.
+func (p *replay) isAdopted() bool { return p.ds.Adopt && !p.ds.keepsSentSteps }
+
+// resumeAdoption keeps an operator's decision in force until the handler has reached all recorded plans. The ledger
+// forgets the decision when the run waits, which a new call may make it do before that. It locks the run.
+func (p *replay) resumeAdoption() {
+	ds := p.ds
+	if ds.past.IsBeingAdopted() {
+		ds.Adopt = true
+	} else if p.lenient && p.isAdopted() && ds.past.WasExact() {
+		ds.run.mu.Lock()
+		ds.unit.Add(ds.past.Loosen(true))
+		ds.flushSoon()
+		ds.run.mu.Unlock()
+	}
+
+	if ds.Adopt {
+		p.adoption.handler = goroutineID()
+	}
+}
+
+// beginAdoption is called when an exact replay becomes lenient.
+func (p *replay) beginAdoption() {
+	if !p.isAdopted() {
+		return
+	}
+
+	p.adoption.drops = p.concurrent == 0 && p.running
+	p.adoption.hasWaited = p.adoption.drops
+	for b := range p.blocked {
+		if p.adoption.drops && b.record != nil && !b.record.IsOpenWait() {
+			p.dropSkipped(b.record)
+		}
+	}
+}
+
+// dropSkipped drops the recorded values and sleeps that the handler has skipped on its way to a call. Otherwise a later
+// Run.Now would get an old time, and a later sleep would be over already.
+func (p *replay) dropSkipped(reached *journal.Call) {
+	for a := &p.adoption; a.settled < len(p.ordered) && p.ordered[a.settled].Begin < reached.Begin; a.settled++ {
+		switch c := p.ordered[a.settled]; {
+		case c.Claimed:
+		case c.Kind == journal.PlanCall && c.Plan.IsAwaited(): // a loop over a map may still come to its turn
+			return
+		case c.Kind == journal.ValueCall, c.Kind == journal.SleptCall:
+			p.ds.unit.Add(p.ds.past.Drop(c))
+			p.ds.flushSoon()
+		}
+	}
+}
+
+// claimChangedSleep claims the record for a sleep that has no equal one. That is the journal's next call if it is a
+// sleep. Otherwise the sleep is new, and claimChangedSleep returns nil.
+func (p *replay) claimChangedSleep() *journal.SleepCall {
+	rest := p.ordered[p.adoption.settled:]
+	at := slices.IndexFunc(rest, func(c *journal.Call) bool { return !c.Claimed && c.Kind != journal.ValueCall && c.IsRequired() })
+	if at < 0 || rest[at].Kind != journal.SleptCall || rest[at].End != 0 && p.adoption.hasNewWait {
+		return nil
+	}
+
+	p.claim(rest[at])
+	return rest[at].Sleep
+}
+
+// adoptSteps journals that the steps of m stand for the sent steps of x.
+func (ds *durableState) adoptSteps(x *journal.PlanHistory, m *journal.CurrentPlan, match *journal.StepMatch) {
+	if record := x.AdoptSteps(m.Plan, match); record != nil {
+		ds.unit.Add(record)
+		ds.flushSoon()
+	}
+}
+
+// planPair is a recorded plan that an adoption has taken for a different plan of the handler.
 type planPair struct {
 	recorded journal.PlanHistory // as it was before
 	current  *journal.Plan
@@ -108,6 +190,9 @@ func (ds *durableState) checkPlanPairs(m *journal.CurrentPlan) error {
 		}
 
 		what := fmt.Sprintf("plan %q", pair.recorded.Shape.Name)
+		if ds.stopErr == nil && !ds.run.cancelled {
+			ds.unit.Add(pair.recorded.RevokeAdoptedSteps())
+		}
 		if !pair.intact {
 			return ds.parkForWrongPair(what, "adopting the run again may repeat steps of that plan, so consider terminating it")
 		}

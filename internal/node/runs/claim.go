@@ -85,6 +85,8 @@ func (ds *durableState) nextPlanName() string {
 // findPlan searches the journal for p and claims the plan that it finds. It returns nil once p is known to be new.
 func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error) {
 	m, replay := ds.currentPlan(h, p), &ds.replay
+	call, quiet := &blockedCall{kind: journal.PlanCall, plan: m.Plan}, 0
+	replay.noteAsker(call)
 	if x, err := ds.claimEqualPlan(m, p); x != nil || err != nil {
 		return x, err
 	}
@@ -92,7 +94,6 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 		return nil, err
 	}
 
-	call, quiet := &blockedCall{kind: journal.PlanCall, plan: m.Plan}, 0
 	if !p.Unnamed {
 		call.what = p.Name
 	}
@@ -166,7 +167,7 @@ func (ds *durableState) claimChangedPlan(m *journal.CurrentPlan, p *Plan) (*jour
 		}
 
 		x.Comparing = true
-		f := ds.match(x, m, false)
+		f, _ := ds.matchOrAdopted(x, m)
 		ds.run.mu.Unlock()
 		allowed := f.Same() || x.OnlyTargetsChanged(x.WithFormerKinds(m))
 		ds.run.mu.Lock()
@@ -200,7 +201,7 @@ func (ds *durableState) claimBestMatch(
 		}
 	}
 
-	proofs := -1
+	proofs, bestIsAdopted := -1, false
 	for _, x := range candidates {
 		if !isUnclaimedUnnamed(x) || len(x.Shape.Steps) != len(m.Plan.Steps) || different[x] {
 			continue
@@ -213,7 +214,7 @@ func (ds *durableState) claimBestMatch(
 		}
 
 		x.Comparing = true // reserves x while match unlocks the run
-		f := ds.match(x, m, false)
+		f, isAdopted := ds.matchOrAdopted(x, m)
 		if ds.stopErr != nil {
 			return nil, nil, false, ds.stopErr
 		}
@@ -227,7 +228,7 @@ func (ds *durableState) claimBestMatch(
 			best.Comparing = false
 			ds.notifyProgress()
 		}
-		if best, order, proofs = x, f.JournalStep, f.ProvenInputs; proofs == computed {
+		if best, order, proofs, bestIsAdopted = x, f.JournalStep, f.ProvenInputs, isAdopted; proofs == computed {
 			break
 		}
 	}
@@ -236,6 +237,9 @@ func (ds *durableState) claimBestMatch(
 		best.Comparing = false
 		ds.claimRecordedPlan(best)
 		ds.notifyProgress()
+	}
+	if bestIsAdopted {
+		ds.notePair(best, m)
 	}
 	return best, order, false, nil
 }
@@ -260,6 +264,20 @@ func (ds *durableState) match(x *journal.PlanHistory, m *journal.CurrentPlan, pa
 	return f
 }
 
+// matchOrAdopted is match, but also accepts the steps that an adoption has let stand for sent ones. It reports whether
+// it has needed them.
+func (ds *durableState) matchOrAdopted(x *journal.PlanHistory, m *journal.CurrentPlan) (f journal.StepMatch, isAdopted bool) {
+	if f = ds.match(x, m, false); f.Same() {
+		return f, false
+	}
+	if adopted := x.AsAdopted(); adopted != nil {
+		if other := ds.match(adopted, m, false); other.Same() {
+			return other, true
+		}
+	}
+	return f, false
+}
+
 // claimOrPark makes p continue the journal's plan x. If the two differ, it adopts the new shape
 // where that is allowed, and otherwise parks the run.
 func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPlan, p *Plan) error {
@@ -268,7 +286,7 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 	if p.Unnamed {
 		ds.notePair(x, m)
 	}
-	f := ds.match(x, m, false)
+	f, _ := ds.matchOrAdopted(x, m)
 	if ds.stopErr != nil {
 		return ds.stopErr
 	}
@@ -312,6 +330,12 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 		ds.replay.loosen()
 	}
 
+	if f.Complete { // only the inputs of sent steps differ, and these keep their records
+		ds.adoptSteps(x, m, &f)
+		alignWithJournal(ds.run, p, x, f.JournalStep)
+		return nil
+	}
+
 	// Adopt the new shape: journal the translated records, and replay these instead.
 	x.Shape, x.NextAttempt, x.Records = recs[0].Shape, recs[0].Number, nil
 	x.AdoptedAt = ds.run.host.Clock().UnixNano()
@@ -322,8 +346,15 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 		}
 	}
 
+	inOrder := journal.StepMatch{}
 	for i, s := range p.Steps {
-		s.Name = x.Shape.Steps[i].Name
+		s.Name, inOrder.JournalStep = x.Shape.Steps[i].Name, append(inOrder.JournalStep, i)
+		if m.Plan.Steps[i].Computed { // Adopt has not compared its input
+			inOrder.SentChanged = append(inOrder.SentChanged, i)
+		}
+	}
+	if !retargets {
+		ds.adoptSteps(x, m, &inOrder)
 	}
 	p.Name = x.Shape.Name
 	p.SetKeys(ds.run.KeyPrefix())

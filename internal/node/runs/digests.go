@@ -33,6 +33,9 @@ func newDigestIndex(all []*journal.PlanHistory, key digestKey) digestIndex {
 	for _, x := range all {
 		if isUnclaimedUnnamed(x) && len(x.Shape.Steps) == 1 && x.Shape.Steps[0].Kind == key.kind {
 			plans, inputs = append(plans, x), append(inputs, x.Facts()[0].Input)
+			if adopted := x.AsAdopted(); adopted != nil {
+				plans, inputs = append(plans, x), append(inputs, adopted.Facts()[0].Input)
+			}
 		}
 	}
 

@@ -59,7 +59,8 @@
 //	replay.go        the order in which a handler gets its recorded results
 //	stall.go         a handler that does not make the next recorded call
 //	twins.go         telling the equal sleeps of goroutines apart
-//	insert.go        values that a deploy has added or removed
+//	order.go         which calls may leave the recorded order
+//	repeats.go       changes that a handler makes without its run
 //	lenient.go       matching the calls of old journals and adopted runs
 //	park.go          leaving a run to another version of the program
 //	first.go         the first of several branches

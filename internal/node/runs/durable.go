@@ -246,10 +246,11 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 		ds.flushTimer.Stop()
 		ds.flushTimer = nil
 	}
+	if release == nil || release.Reason != journal.Parked { // the handler may have claimed a plan that it does not fit
+		ds.markExact()
+		ds.journalOpenWaits()
+	}
 	if !ds.unit.Empty() {
-		if release == nil || release.Reason != journal.Parked { // the handler may have claimed a plan that it does not fit
-			ds.markExact()
-		}
 		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
 		ds.journalBytes += len(e.Unit)
 	}
@@ -396,9 +397,6 @@ func (ds *durableState) releaseLease(release *journal.Release) error {
 	}
 
 	ds.pending = nil
-	if ds.replay.isOnTrial() { // the signal stays pending, and the journal still fits the version that wrote it
-		ds.unit, ds.takenSignals, ds.talk = journal.NewUnit(ds.unitSpace[:]), nil, nil
-	}
 	if release.Reason == journal.Parked && ds.past != nil { // the ledger shortens a long reason
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ParkedValue, Input: []byte(release.Text)})
 	}

@@ -1,7 +1,9 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -16,8 +18,9 @@ import (
 
 // A goroutine waits for the others until the handler has made no progress for seekRounds times seekInterval.
 const (
-	seekInterval = 100 * time.Millisecond
-	seekRounds   = 20
+	seekInterval    = 100 * time.Millisecond
+	seekRounds      = 20
+	laterSeekRounds = 2 // see hasSoughtEnough
 )
 
 // findPlanLeniently is findPlan for an unnamed plan that has no equal record so far. quiet is the number of rounds for
@@ -31,7 +34,7 @@ func (ds *durableState) findPlanLeniently(m *journal.CurrentPlan, p *Plan, quiet
 		switch next := slices.IndexFunc(ds.past.Plans, func(x *journal.PlanHistory) bool { return isUnclaimedUnnamed(x) && x.IsAwaited() }); {
 		case next < 0:
 			return nil, nil
-		case quiet < seekRounds, ds.past.Plans[next].Comparing:
+		case !ds.hasSoughtEnough(&ds.past.Plans[next].Call, quiet), ds.past.Plans[next].Comparing:
 		case ds.passOver(ds.past.Plans[next], m):
 			return nil, nil
 		default: // no other goroutine claims it: the handler has changed
@@ -48,6 +51,10 @@ func (ds *durableState) findPlanLeniently(m *journal.CurrentPlan, p *Plan, quiet
 // findSleepLeniently claims the recorded sleep for one of length d that has no equal record, or returns nil if the
 // sleep is new.
 func (ds *durableState) findSleepLeniently(d time.Duration) (n *journal.SleepCall) {
+	if ds.replay.adoption.drops {
+		return ds.replay.claimChangedSleep()
+	}
+
 	ds.busy++
 	ds.updateSuspendTimer()
 	defer func() {
@@ -61,7 +68,7 @@ func (ds *durableState) findSleepLeniently(d time.Duration) (n *journal.SleepCal
 		case n != nil:
 		case quiet == seekRounds/2: // by now the calls with matching durations have claimed theirs
 			n = ds.past.SleepUntilAbout(ds.run.host.Clock().Add(d))
-		case quiet == seekRounds: // no other goroutine claims it: the duration has changed
+		case ds.hasSoughtEnough(&ds.past.NextSleep().Call, quiet): // no other goroutine claims it: the duration has changed
 			n = ds.past.NextSleep()
 		}
 		if n != nil {
@@ -86,7 +93,7 @@ func (ds *durableState) findRaiseLeniently(x *Raise, quiet int) (*journal.RaiseC
 		switch others := ds.past.Raises(x.Event); {
 		case len(others) == 0:
 			return nil, nil
-		case quiet < seekRounds:
+		case !ds.hasSoughtEnough(&others[0].Call, quiet):
 		case ds.run.cancelled: // a cancellation ends a parked run
 			return nil, fmt.Errorf("%w: the raise of %s is another than the one that the journal has", fault.ErrCancelled, x.Event)
 		case ds.Adopt:
@@ -105,6 +112,22 @@ func (ds *durableState) findRaiseLeniently(x *Raise, quiet int) (*journal.RaiseC
 		}
 	}
 	return nil, ds.stopErr
+}
+
+// hasSoughtEnough reports whether a call that has waited for quiet rounds may be taken for the recorded call c.
+func (ds *durableState) hasSoughtEnough(c *journal.Call, quiet int) bool {
+	a := &ds.replay.adoption
+	if quiet >= seekRounds {
+		a.hasWaited = ds.Adopt
+		return true
+	}
+
+	// An adoption waits in full only once. All goroutines have come as far as they can by then, and a record can belong
+	// to another one only if calls like it have overlapped.
+	overlaps := func(other *journal.Call) bool {
+		return other != c && other.Kind == c.Kind && other.Begin < cmp.Or(c.End, math.MaxInt) && c.Begin < cmp.Or(other.End, math.MaxInt)
+	}
+	return a.hasWaited && (quiet >= laterSeekRounds || ds.past.WasExact() && !slices.ContainsFunc(ds.past.Calls, overlaps))
 }
 
 // awaitProgress waits up to seekInterval, with the run unlocked, and reports whether the run changed meanwhile.
@@ -138,9 +161,12 @@ func (ds *durableState) notifyProgress() {
 // lenient one as soon as the handler has reached all its plans. The journal of an earlier release never does.
 func (ds *durableState) markExact() {
 	switch {
-	case ds.markedExact:
+	case ds.markedExact, !ds.resumed && ds.unit.Empty():
 		return
 	case !ds.resumed:
+		ds.markedExact = true
+		ds.unit.Add(journal.FirstRecord())
+		return
 	case !ds.replay.lenient, !ds.past.WasExact(), slices.ContainsFunc(ds.past.Plans, (*journal.PlanHistory).IsAwaited):
 		return
 	}

@@ -63,12 +63,6 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 		return Message{}, ds.cancelIfStopped()
 	}
 
-	if recorded != nil && recorded.Begin == 0 { // it was inserted, and has no deadlines in the journal
-		in.endCall(recorded.End)
-		r.mu.Unlock()
-		return Message{}, ErrNoMessage
-	}
-
 	// A wait that is over has its deadlines too, because they are recorded in the order of the waits.
 	ds.lastActive = time.Now() // the call may not block: see removeWaiter
 	w := &waiter{replies: q.Replies, branch: in}
@@ -101,7 +95,7 @@ func (ds *durableState) claimSignal(ctx context.Context, in *branch, q *SignalQu
 		return nil
 	}
 
-	call := &blockedCall{kind: journal.SignalCall, polls: q.Limited && q.Within <= 0, accepts: func(c *journal.Call) bool {
+	call := &blockedCall{kind: journal.SignalCall, accepts: func(c *journal.Call) bool {
 		w := c.Signal
 		if !ds.replay.lenient && !in.mayHave(c) {
 			return false
@@ -117,7 +111,7 @@ func (ds *durableState) claimSignal(ctx context.Context, in *branch, q *SignalQu
 
 	ds.notifyProgress()
 	ds.replay.checkDisplaced(call.keys)
-	if c := ds.replay.seek(call); c != nil {
+	if c := ds.replay.seek(call); c != nil && !c.IsOpenWait() {
 		return c.Signal
 	}
 	return nil
@@ -202,6 +196,7 @@ func (ds *durableState) takeSignal(s *journal.Signal, replies bool, in *branch) 
 		talk.Received = append(talk.Received, s.Number)
 	}
 
+	ds.past.EndWaits(s.Name)
 	ds.journalSignalResult(in, journal.SignalValue, s.Name, s.Value)
 	ds.takenSignals = append(ds.takenSignals, s.Number)
 	return m

@@ -48,10 +48,9 @@ func (ds *durableState) awaitRecordedCalls(returned error) {
 		return
 	}
 
-	// A signal on trial must not reach the journal unchecked. A plan that is left out would park the run, unless the replay
-	// finds that the handler has left a loop over a map.
+	// A plan that is left out would park the run, unless the replay finds that the handler has left a loop over a map.
 	timedOut := ds.run.ctx != nil && ds.run.ctx.Cancelled() != nil
-	if ds.run.cancelled || timedOut && !p.isOnTrial() && !slices.ContainsFunc(ds.past.Plans, (*journal.PlanHistory).IsAwaited) {
+	if ds.run.cancelled || timedOut && !slices.ContainsFunc(ds.past.Plans, (*journal.PlanHistory).IsAwaited) {
 		p.end()
 		return
 	}

@@ -120,6 +120,11 @@ func (ds *durableState) journalNotRaised(in *branch, call *journal.RaiseCall, er
 func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 	ds.notifyProgress()
 	replay := &ds.replay
+	seeker := &blockedCall{kind: journal.RaisedCall, what: x.Event}
+	if replay.running {
+		seeker.input = append([]byte(x.Options), x.Input...)
+		replay.noteAsker(seeker)
+	}
 	if call := ds.claimEqualRaise(x); call != nil {
 		replay.awaitResult(&call.Call)
 		return call, ds.stopErr
@@ -129,7 +134,7 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 	if replay.running {
 		quiet = seekRounds
 	}
-	replay.awaitOver(&blockedCall{kind: journal.RaisedCall, what: x.Event, input: append([]byte(x.Options), x.Input...)})
+	replay.awaitOver(seeker)
 	if replay.lenient {
 		if call, err := ds.findRaiseLeniently(x, quiet); call != nil || err != nil {
 			return call, err

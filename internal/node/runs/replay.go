@@ -14,7 +14,7 @@ import (
 // and values (docs/adr/replay.md):
 //
 //  1. A call claims the record with the same content. A plan or a raise does so at any time. The content of the other
-//     calls may repeat, so they claim only the record that is next.
+//     calls may repeat, so they claim only the record that is next. A call that is still open has a record too.
 //  2. Recorded results return in their recorded order, each after the calls that came before it.
 //  3. Any other call blocks until the handler has made all recorded calls. The replay is then over.
 //
@@ -48,8 +48,10 @@ type replay struct {
 	last       lastResult
 	pauseTimer *time.Timer
 
-	stall   stallState
-	digests map[digestKey]digestIndex // see candidatesFor
+	stall    stallState
+	order    orderState
+	adoption adoptionState
+	digests  map[digestKey]digestIndex // see candidatesFor
 }
 
 // lastResult describes the result that was returned last.
@@ -66,7 +68,6 @@ type blockedCall struct {
 	accepts func(*journal.Call) bool // further narrows these records; may be nil
 	done    <-chan struct{}          // of the context of a sleep among goroutines
 	branch  *branch                  // of that sleep; nil outside First
-	polls   bool                     // a wait for a signal that does not wait at all
 	plan    *journal.Plan            // of a plan without a record
 	what    string                   // the event of a raise, the name of a named plan, or handlerEnd
 	input   []byte                   // of a raise without a record
@@ -89,7 +90,6 @@ const (
 	released          // its recorded result has its turn
 	over              // the replay is over, or the node has stopped
 	recalled          // a sleep: its record belongs to another race, and it has to seek again
-	inserted          // a wait for a signal: it is new, and takes its signal although the replay is not over
 	review            // a plan: it may be a recorded one, with a change that is allowed
 	differs           // a plan: the run is to be parked for it
 )
@@ -107,6 +107,7 @@ func (ds *durableState) beginReplay() {
 	p, past := &ds.replay, ds.past
 	p.ds, p.lenient = ds, ds.resumed && !past.IsExact()
 	ds.position = past.Last
+	p.resumeAdoption()
 	if p.lenient || len(past.Calls) == 0 {
 		return
 	}
@@ -122,10 +123,14 @@ func (ds *durableState) beginReplay() {
 			continue
 		}
 
+		// An open wait has no result that could race with another.
+		if p.ordered = append(p.ordered, c); c.IsOpenWait() {
+			continue
+		}
 		if c.Begin < open {
 			p.concurrent++
 		}
-		p.ordered, open = append(p.ordered, c), max(open, cmp.Or(c.End, math.MaxInt))
+		open = max(open, cmp.Or(c.End, math.MaxInt))
 	}
 
 	if p.pause = min(longestPause, maxPauses/time.Duration(p.concurrent+1)); p.pause < shortestPause {
@@ -141,11 +146,15 @@ func (p *replay) claim(c *journal.Call) {
 	}
 	c.Claimed = true
 	p.stall.quiet = 0
+	if p.adoption.drops && goroutineID() == p.adoption.handler {
+		p.dropSkipped(c)
+	}
 }
 
 // seek returns the record of a sleep, a wait for a signal or a value, once its result may be returned. It returns nil
 // if the call is new, or the node has stopped.
 func (p *replay) seek(b *blockedCall) *journal.Call {
+	p.noteAsker(b)
 	first := p.firstUnclaimed(b)
 	switch {
 	case first == nil && !p.running:
@@ -162,9 +171,6 @@ func (p *replay) seek(b *blockedCall) *journal.Call {
 		switch v := p.block(b); {
 		case v == matched:
 			p.returning = false
-		case v == inserted:
-			b.keys, p.stall.quiet = nil, 0 // it seeks no more
-			return nil
 		case p.lenient && p.ds.stopErr == nil:
 			return p.seek(b)
 		}
@@ -172,6 +178,7 @@ func (p *replay) seek(b *blockedCall) *journal.Call {
 
 	if b.record == nil {
 		p.cursor = math.MaxInt
+		p.adoption.hasNewWait = p.adoption.hasNewWait || b.kind == journal.SignalCall
 		return nil
 	}
 	p.claim(b.record)
@@ -370,10 +377,6 @@ func (p *replay) endAfterPause() {
 		if b.afterCount < p.last.number && p.pauseFor(p.pause) {
 			return
 		}
-	}
-
-	if p.stall.tookNewSignal { // its record is not at its place
-		p.loosen()
 	}
 	p.end()
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
@@ -17,9 +16,8 @@ import (
 // goroutine is about to make it, so the replay waits. A goroutine that is delayed for longer than that is taken for a change
 // of the handler. The replay then tries what the manual allows, in this order:
 //
-//  1. The handler makes the recorded calls in another order, as over a map.
-//  2. A sleep has another length, or a step that was not sent has another input or target. A call that neither waits
-//     nor has an effect was added or removed: see insert.go.
+//  1. The handler makes the recorded calls in another order, as over a map: see order.go.
+//  2. A step that was not sent has another input or target.
 //  3. The handler asks for a new key of a map before the recorded ones: see journal.Survey.
 //  4. An operator has adopted the run, or the run is being undone.
 //
@@ -42,21 +40,11 @@ type stallState struct {
 	quiet time.Duration // ticks since the last progress
 	calls int           // how many calls have blocked
 
-	removed       map[*journal.Call]bool // values that the handler no longer asks for
-	changedSleep  *journal.Call          // the latest record that a sleep of another length has got
-	tookNewSignal bool                   // see hasNewSignal
-	insertions    int                    // calls that were answered without a record
-	hasStalled    bool                   // the replay has gone on after a stall, so it expects further ones
-	reordered     bool                   // a result was returned out of its order
-	displaced     map[string]bool        // the keys of signals that were taken out of their order
+	hasStalled bool // the replay has gone on after a stall, so it expects further ones
 }
 
 // isImpatient reports whether the replay handles a stall after the shortest time.
 func (p *replay) isImpatient() bool { return p.stall.hasStalled || p.ds.Survey.IsRunning() }
-
-// mayReorderAtOnce reports whether a result need not wait for earlier calls: the handler has made its calls one at a
-// time, and is known to make them in another order now.
-func (p *replay) mayReorderAtOnce() bool { return p.stall.reordered && p.concurrent == 0 }
 
 // watchForStall starts the timer of the next tick, unless it runs.
 func (p *replay) watchForStall() {
@@ -119,7 +107,7 @@ func (p *replay) handleStall() {
 	if !short {
 		return
 	}
-	if p.acceptRemovedValue(blocked) || long && p.acceptChangedSleep(blocked) || p.reorder(blocked) || p.acceptInsertedCall(blocked) {
+	if p.reorder(blocked) {
 		p.stall.hasStalled = true
 		return
 	}
@@ -137,13 +125,12 @@ func (p *replay) handleStall() {
 		p.endWithout(missing)
 	case isUndone || ds.run.cancelled: // the run only ends, and must do so whatever its handler is
 		p.loosen()
+	case p.isAdopted() && ds.past.WasParkedForChange() && (p.concurrent == 0 || quiet >= parkAfter):
+		p.loosen() // the owner that has parked the run has made the survey
 	case quiet < parkAfter && !ds.Survey.IsRunning():
 	case p.seemsToLoop(blocked) && p.surveyAgain(blocked):
-	case ds.Adopt && !ds.keepsSentSteps:
+	case p.isAdopted():
 		p.loosen()
-	case p.hasNewSignal(blocked):
-		p.stall.tookNewSignal = true
-		p.wake(blocked[0], inserted)
 	default:
 		p.park(blocked, missing)
 	}
@@ -166,128 +153,10 @@ func (p *replay) endWithout(missing []*journal.Call) {
 	p.end()
 }
 
-// awaitsNewSignal reports whether the handler does nothing but wait for a signal of a name that the run has never taken.
-// A deploy may insert such a wait. But the signal may also be a recorded one under a new name, which nobody will send
-// again. So the run is parked until the signal arrives.
-func (p *replay) awaitsNewSignal(blocked []*blockedCall) bool {
-	b := blocked[0]
-	isRecorded := func(key string) bool { return p.ds.past.Count(key) > 0 }
-	return len(blocked) == 1 && b.kind == journal.SignalCall && b.record == nil && !slices.ContainsFunc(b.keys, isRecorded)
-}
-
-// isOnTrial reports whether the handler has taken a new signal, and has yet to show that it fits the journal. Nothing is
-// appended meanwhile.
-func (p *replay) isOnTrial() bool { return p.running && p.stall.tookNewSignal }
-
 // holdsRecordsBack reports whether new records wait for the end of the replay. A pass that has stored one cannot be followed
 // by another, so they wait unless a command depends on them.
 func (p *replay) holdsRecordsBack() bool {
-	return p.isOnTrial() || p.running && p.ds.maySurvey() && len(p.ds.pending) == 0
-}
-
-// hasNewSignal reports whether the signal of awaitsNewSignal has arrived. The handler may take it, and the replay goes on.
-func (p *replay) hasNewSignal(blocked []*blockedCall) bool {
-	isAwaited := func(s journal.Signal) bool { return slices.Contains(blocked[0].keys, journal.SignalKey(s.Name)) }
-	return p.awaitsNewSignal(blocked) && slices.ContainsFunc(p.ds.Signals, isAwaited)
-}
-
-// acceptChangedSleep gives the record that is next to the only sleep that has none, and reports whether it did. The
-// new length can only extend the sleep: see extendSleep.
-func (p *replay) acceptChangedSleep(blocked []*blockedCall) bool {
-	var changed *blockedCall
-	for _, b := range blocked {
-		if b.record == nil && (b.kind == journal.PlanCall || b.kind == journal.RaisedCall) { // more than a length has changed
-			return false
-		}
-		if b.kind != journal.SleptCall || b.record != nil || b.accepts != nil || p.firstUnclaimed(b) != nil && p.concurrent > 0 {
-			continue
-		}
-		if changed != nil {
-			return false
-		}
-		changed = b
-	}
-
-	// A loose sleep is not among the next records.
-	c := p.nextRecord()
-	if n := p.ds.past.NextSleep(); n != nil && n.IsLoose() {
-		c = &n.Call
-	}
-	if changed == nil || c == nil || c.Kind != journal.SleptCall || journal.IsSleepUntil(c.Key) != journal.IsSleepUntil(changed.keys[0]) {
-		return false
-	}
-	if p.followsOwnRecord(changed) {
-		return false
-	}
-
-	p.stall.changedSleep = c
-	p.match(changed, c)
-	return true
-}
-
-// followsOwnRecord reports whether the preceding sleep has taken the record of b. If the journal has a sleep of 1h, and the
-// handler asks for 2h and then for 1h, the first one is new. It is not the recorded sleep with another length.
-func (p *replay) followsOwnRecord(b *blockedCall) bool {
-	for _, c := range slices.Backward(p.ordered[:p.scanned]) {
-		if !isInstant(c) {
-			return c == p.stall.changedSleep && c.Key == b.keys[0]
-		}
-	}
-	return false
-}
-
-// repeatsFinishedSleep is followsOwnRecord for the first new call after the replay. The inserted sleep has then been skipped,
-// unless its record was still open.
-func (p *replay) repeatsFinishedSleep(b *blockedCall) bool {
-	ds, c := p.ds, p.stall.changedSleep
-	mustGoOn := p.lenient || ds.Adopt || ds.run.cancelled
-	return c != nil && c.End != 0 && !mustGoOn && !ds.hasAppended && p.concurrent == 0 && p.followsOwnRecord(b)
-}
-
-// reorder lets one call go on although the handler has not made the calls before it, and reports whether it did.
-func (p *replay) reorder(blocked []*blockedCall) bool {
-	if len(p.results) > 0 {
-		if p.stall.reordered = true; !p.recallTimer() {
-			p.release(p.results[0])
-		}
-		return true
-	}
-
-	for _, b := range blocked {
-		if b.record != nil {
-			continue
-		}
-		c := p.firstUnclaimed(b)
-		if c == nil {
-			continue
-		}
-
-		// Goroutines reach equal calls in any order. In a single goroutine only the place tells equal calls apart, so
-		// just a signal whose name is unique may be elsewhere.
-		if p.concurrent == 0 {
-			if b.kind != journal.SignalCall || p.ds.past.Count(c.Key) > 1 {
-				continue
-			}
-			if p.stall.displaced == nil {
-				p.stall.displaced = map[string]bool{}
-			}
-			p.stall.displaced[c.Key] = true
-		}
-		p.match(b, c)
-		return true
-	}
-	return false
-}
-
-// checkDisplaced parks the run if the handler waits again for a signal that it has taken out of order. The name did
-// not identify that wait after all, so it may have got the value of another.
-func (p *replay) checkDisplaced(keys []string) {
-	for _, key := range keys {
-		if p.stall.displaced[key] && !p.ds.Adopt {
-			_ = p.ds.parkForOtherVersion(fmt.Sprintf(
-				"the handler has another shape than the journal of run %s says: it waits for the %s at two places, and the journal has one: %s", p.ds.run.id, key, remedies))
-		}
-	}
+	return p.running && p.ds.maySurvey() && len(p.ds.pending) == 0
 }
 
 // reviewPlans asks a plan without a record to look for an allowed change, and reports whether there was one to ask.
@@ -314,7 +183,7 @@ func (p *replay) missingCalls() []*journal.Call {
 // seemsToLoop reports whether the handler may be ranging over a map. A turn of such a loop shows its key in a plan, a
 // raise or the name of a signal.
 func (p *replay) seemsToLoop(blocked []*blockedCall) bool {
-	if p.stall.reordered || p.stall.displaced != nil || p.ds.Survey.IsRunning() {
+	if p.order.reordered || p.order.displaced != nil || p.ds.Survey.IsRunning() {
 		return true
 	}
 
@@ -355,7 +224,8 @@ func (p *replay) loosen() {
 	}
 
 	p.lenient = true
-	p.ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.LenientValue})
+	p.ds.unit.Add(p.ds.past.Loosen(p.isAdopted()))
+	p.beginAdoption()
 	p.ds.flushSoon()
 	p.end()
 }
@@ -385,10 +255,6 @@ func (p *replay) park(blocked []*blockedCall, missing []*journal.Call) {
 		p.wake(asks, differs)
 	case asks.kind == journal.RaisedCall && want.Kind == journal.RaisedCall && asks.what == want.Key:
 		_ = ds.parkForRaise(want.Key)
-	case p.awaitsNewSignal(blocked):
-		_ = ds.parkForOtherVersion(fmt.Sprintf(
-			"%s, and has another shape than the journal of run %s says: it asks for %s, and has not come to %s: if that wait is new, send its signal; otherwise %s",
-			runlog.AwaitsNewSignal, ds.run.id, asks, want, remedies))
 	default:
 		text := fmt.Sprintf("the handler has another shape than the journal of run %s says: it asks for %s, and has not come to %s: %s", ds.run.id, asks, want, remedies)
 		_ = ds.parkForOtherVersion(journal.WithDoubt(text, doubtAboutMissing(missing)))

@@ -128,14 +128,15 @@ func (ds *durableState) claimSleep(ctx context.Context, in *branch, key string, 
 	case ds.stopErr != nil:
 		return nil, ds.stopErr
 	case call != nil && call.Key != key:
-		return call, ds.extendSleep(call, end(time.Unix(0, call.BeganAt)))
+		err := ds.extendSleep(call, end(time.Unix(0, call.BeganAt)))
+		if err == nil && call.Key != "" {
+			ds.unit.Add(ds.past.ChangeKey(call, key))
+		}
+		return call, err
 	case call != nil:
 		return call, nil
 	case ds.rollbackBegun:
 		return nil, errRollbackBegun
-	case ds.replay.repeatsFinishedSleep(seeker):
-		return nil, ds.parkForOtherVersion(fmt.Sprintf(
-			"the handler has another shape than the journal of run %s says: it has a new sleep before the %s, which is over: %s", ds.run.id, key, remedies))
 	}
 
 	call = ds.past.AddSleep(end(ds.run.host.Clock()))
@@ -144,7 +145,7 @@ func (ds *durableState) claimSleep(ctx context.Context, in *branch, key string, 
 	return call, nil
 }
 
-// extendSleep moves the end of a sleep that is not over, if the handler now asks for a later one. So the sleep is too short
+// extendSleep moves the end of a sleep that is not over, if a lenient replay asks for a later one. So the sleep is too short
 // for neither version. It is never shortened, because a handler that computes its length from the clock asks for less each time.
 func (ds *durableState) extendSleep(call *journal.SleepCall, end time.Time) error {
 	until := durations.UnixNanos(end)
@@ -170,7 +171,9 @@ func (ds *durableState) journalSleepEnd(w *waiter) {
 // journalWaitResult adds the record with which a wait ends, unless a signal ends it.
 func (ds *durableState) journalWaitResult(w *waiter, name string, result []byte) {
 	if w.sleep == nil {
-		ds.journalSignalResult(w.branch, journal.NoSignal, strings.TrimPrefix(name, journal.NoSignal), result)
+		signal := strings.TrimPrefix(name, journal.NoSignal)
+		ds.past.EndWaits(signal)
+		ds.journalSignalResult(w.branch, journal.NoSignal, signal, result)
 		return
 	}
 

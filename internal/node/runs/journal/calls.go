@@ -132,15 +132,20 @@ type keyedCalls struct {
 func (h *History) addCall(c *Call, kind CallKind, key string) {
 	c.Kind, c.Key, c.Begin, c.BeganAt = kind, key, h.Last, h.lastAt
 	h.Calls = append(h.Calls, c)
-	if kind == PlanCall || kind == RaisedCall {
-		return
+	if kind != PlanCall && kind != RaisedCall {
+		h.fileByKey(c)
 	}
+}
 
+// fileByKey adds a call to those with its key, in the order of the journal.
+func (h *History) fileByKey(c *Call) {
 	if h.byKey == nil {
 		h.byKey = map[string]keyedCalls{}
 	}
-	calls := h.byKey[key]
-	h.byKey[key] = keyedCalls{all: append(calls.all, c)}
+
+	all := h.byKey[c.Key].all
+	at, _ := slices.BinarySearchFunc(all, c.Begin, func(other *Call, begin Position) int { return cmp.Compare(other.Begin, begin) })
+	h.byKey[c.Key] = keyedCalls{all: slices.Insert(all, at, c)}
 }
 
 // endCall notes that the current record is the result of c.
@@ -181,15 +186,17 @@ func (h *History) IsExact() bool { return h.WasExact() && !h.lenient }
 func (h *History) WasExact() bool { return h.marked && !h.hasOldSleep }
 
 // addMark applies a record that says how the journal is replayed, and reports whether the name is that of one.
-func (h *History) addMark(name string) bool {
+func (h *History) addMark(name string, v []byte) bool {
 	switch name {
 	case ExactValue:
 		if h.lenient {
 			h.loosen(h.Calls)
 		}
-		h.marked, h.lenient = true, false
+		h.marked, h.lenient, h.isBeingAdopted = true, false, false
+		h.refusesRepeats = h.refusesRepeats || string(v) == refusalMark
 	case LenientValue:
-		h.lenient = true
+		h.lenient, h.isBeingAdopted = true, string(v) == adoptionMark
+		clear(h.openWaits)
 	default:
 		return false
 	}
@@ -255,5 +262,6 @@ func (h *History) endOverdueSleeps() {
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
 	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) ||
+		name == openWaitValue || name == droppedValue || strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
 		strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue) || strings.HasPrefix(name, LostValue)
 }

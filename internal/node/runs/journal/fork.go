@@ -184,7 +184,7 @@ func (f *fork) keepValues() {
 	var kept History // only its raises
 	for i := range f.records {
 		switch r := &f.records[i]; {
-		case r.Kind != Value && r.Kind != Slept, r.IsProgress(), IsRetryState(r.Name), r.Name == LocksValue, relabelled[r.Name]:
+		case r.Kind != Value && r.Kind != Slept, r.IsProgress(), IsRetryState(r.Name), r.Name == LocksValue, r.Name == openWaitValue, relabelled[r.Name]:
 		case i < cut, r.Name == ExactValue && f.history.WasExact():
 			kept.addRaise(r.Name, r.Input)
 			f.emit(i, r.Record)

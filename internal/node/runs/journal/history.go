@@ -31,6 +31,13 @@ type History struct {
 
 	openDeadlines map[string]Position // of waits for signals that have not ended, by call
 
+	openWaits        map[string]*openWait // by their joined names
+	unclaimedChanges map[string]int       // by kind
+
+	parkedForChange Position // of the latest record that parks the run because its handler differs
+	isBeingAdopted  bool
+	refusesRepeats  bool
+
 	retriedAt int64 // see RetriedAt
 
 	marked      bool // an ExactValue was read
@@ -47,16 +54,17 @@ type History struct {
 type PlanHistory struct {
 	Call
 
-	Shape       *Plan
-	Records     []TimedRecord // after Planned or Adopted, in order
-	Began       int64         // ns since 1970
-	AdoptedAt   int64         // when the plan got its present shape, likewise; 0: it has its first
-	NextAttempt uint32        // number of the next attempt, if an Adopted record set it
-	PassedOver  bool          // an adoption has gone on without it, and the handler need not reach it
-	Optional    bool          // set by the owner: the handler ranges over a map, and may return before it reaches the plan
-	Comparing   bool          // set by the owner: a call of Do is comparing its plan with this one
-	attempts    uint32        // number of attempts so far
-	hasGaps     bool          // the records of some attempts were dropped
+	Shape        *Plan
+	Records      []TimedRecord // after Planned or Adopted, in order
+	Began        int64         // ns since 1970
+	AdoptedAt    int64         // when the plan got its present shape, likewise; 0: it has its first
+	NextAttempt  uint32        // number of the next attempt, if an Adopted record set it
+	PassedOver   bool          // an adoption has gone on without it, and the handler need not reach it
+	Optional     bool          // set by the owner: the handler ranges over a map, and may return before it reaches the plan
+	Comparing    bool          // set by the owner: a call of Do is comparing its plan with this one
+	adoptedSteps []Step        // the sent steps that an adopted handler makes differently: see AdoptSteps
+	attempts     uint32        // number of attempts so far
+	hasGaps      bool          // the records of some attempts were dropped
 }
 
 // maxAttempts limits the attempt number of an Adopted record, so that the next numbers cannot overflow.
@@ -87,6 +95,7 @@ func Read(units [][]byte) (*History, error) {
 	}
 
 	p.endOverdueSleeps()
+	p.fileOpenWaits()
 	return p, nil
 }
 
@@ -117,6 +126,7 @@ func (h *History) addRecord(at int64, r *Record) error {
 		return nil
 	case Closed:
 		h.Closed, h.Ended = &r.Report, at
+		clear(h.openWaits)
 		return nil
 	case Stored:
 		return errors.New("what it stands for was not fetched")

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ const (
 	sleepEndSuffix      = " is over"
 	sleepRivalSuffix    = " raced with"
 	sleepExtendedSuffix = " was extended"
+	sleepKeySuffix      = " is now asked for as"
 	sleepFailSuffix     = " was broken off"
 )
 
@@ -63,8 +65,19 @@ func (n *SleepCall) Extend(until int64) *Record {
 	return &Record{Kind: Value, Name: n.extendedName(), Input: binary.AppendVarint(nil, until)}
 }
 
+func (n *SleepCall) keyName() string { return sleepPrefix + strconv.Itoa(n.Number) + sleepKeySuffix }
+
+// ChangeKey lets a call with another key claim the sleep from now on, and returns the record of that.
+func (h *History) ChangeKey(n *SleepCall, key string) *Record {
+	h.byKey[n.Key] = keyedCalls{all: slices.DeleteFunc(h.byKey[n.Key].all, func(c *Call) bool { return c == &n.Call })}
+	n.Key = key
+	h.fileByKey(&n.Call)
+	return &Record{Kind: Value, Name: n.keyName(), Input: []byte(key)}
+}
+
 func isSleepNote(name string) bool {
-	return strings.HasPrefix(name, sleepPrefix) && (strings.HasSuffix(name, sleepEndSuffix) || strings.HasSuffix(name, sleepRivalSuffix) || strings.HasSuffix(name, sleepExtendedSuffix))
+	hasSuffix := func(suffix string) bool { return strings.HasSuffix(name, suffix) }
+	return strings.HasPrefix(name, sleepPrefix) && slices.ContainsFunc([]string{sleepEndSuffix, sleepRivalSuffix, sleepExtendedSuffix, sleepKeySuffix}, hasSuffix)
 }
 
 // addSlept files a Slept record.
@@ -102,6 +115,9 @@ func (h *History) addSleepValue(name string, v []byte) bool {
 	case n.extendedName():
 		n.Until, _ = binary.Varint(v)
 		n.Extended = true
+		return true
+	case n.keyName():
+		h.ChangeKey(n, string(v))
 		return true
 	case n.RivalName():
 		n.Rival = string(v)

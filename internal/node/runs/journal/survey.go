@@ -64,6 +64,9 @@ func (h *History) MayHaveSwapped(missing []*Call) bool {
 	var open Position // the latest end of the calls so far
 	hasWaited := false
 	for _, c := range h.Calls {
+		if c.IsOpenWait() {
+			continue
+		}
 		if hasWaited && open < c.Begin && c.Begin < missing[0].Begin {
 			results, hasWaited = map[string]string{}, false
 		}

@@ -50,7 +50,7 @@ func NeedsOtherVersion(reason string) bool {
 	return false
 }
 
-// SignalWait is the recorded result of a wait for a signal.
+// SignalWait is a recorded wait for a signal, with its result unless it is open.
 type SignalWait struct {
 	Call
 
@@ -68,7 +68,7 @@ func (h *History) addValue(name string, v []byte) {
 		h.nextRef = parseMessageRef(v)
 		return
 	}
-	if h.addRaise(name, v) || h.addPassedOver(name) || h.addMark(name) || h.addSleepValue(name, v) || h.addDeadline(name, v) {
+	if h.addRaise(name, v) || h.addPassedOver(name) || h.addMark(name, v) || h.addAdopted(name, v) || h.addSleepValue(name, v) || h.addDeadline(name, v) {
 		return
 	}
 	if strings.HasPrefix(name, ReplyValue) {
@@ -97,12 +97,22 @@ func (h *History) addValue(name string, v []byte) {
 		h.addCall(c, ValueCall, name)
 		h.endCall(c)
 		return
+	case openWaitValue:
+		h.addOpenWait(string(v))
+		return
 	case FailureValue:
-		h.Retried = h.Last
+		h.Retried, h.isBeingAdopted = h.Last, false
 		h.loosenAfterLastPlan()
+		clear(h.openWaits)
+	case ParkedValue:
+		// The decision must not apply to a later version of the handler.
+		if h.isBeingAdopted = false; NeedsOtherVersion(string(v)) {
+			h.parkedForChange = h.Last
+		}
 	}
 
 	h.endRaise(name)
+	h.countChange(name)
 	if h.values == nil {
 		h.values = map[string][][]byte{}
 	}
@@ -114,6 +124,7 @@ func (h *History) addSignalWait(signal string, w *SignalWait) {
 	h.addCall(&w.Call, SignalCall, SignalKey(signal))
 	h.endCall(&w.Call)
 	h.closeDeadlines(signal)
+	h.EndWaits(signal)
 }
 
 // addRival names the race of the wait in the preceding record. A retry by an earlier release may have dropped that.

@@ -25,8 +25,9 @@ type edit struct {
 // mayPark reports whether the edit may rightly park work.
 func (e edit) mayPark() bool { return e.kind != "" && !e.allowed }
 
-// editKinds has the edits of handlers twice, since they have more cases.
+// editKinds has the edits of handlers more often, since they have more cases.
 var editKinds = []string{
+	"insert", "insert", "insert", "insert", "delete", "delete",
 	"insert", "delete", "swap", "change", "resleep", "resignal", "return",
 	"insert", "delete", "swap", "change", "resleep", "resignal", "return",
 	"append", "added", "removed", "renamed", "tagged", "retyped", "action", "formerly",
@@ -68,11 +69,7 @@ func (g *generator) apply(p *program, e *edit) {
 
 	switch e.kind {
 	case "insert":
-		added := g.opOf(pick(g.Rand, opStep, opStep, opSleep, opSignal, opWithin, opRaise), position{depth: 2})
-		if slices.Contains(p.root.rounds[0], o) && g.IntN(4) == 0 {
-			added = g.newOp(pick(g.Rand, opNow, opRand))
-		}
-		e.reorders = added.takesSignal() || added.kind == opNow
+		added := g.insertedCall(o)
 		*list, e.text = slices.Insert(ops, i, added), fmt.Sprintf("insert (%v) before (%v)", added, o)
 	case "append":
 		last := &p.root.rounds[len(p.root.rounds)-1]
@@ -101,7 +98,6 @@ func (g *generator) apply(p *program, e *edit) {
 			}
 		})
 	case "resleep":
-		e.allowed = true
 		g.change(p, e, func(o *op) bool { return o.kind == opSleep }, func(o *op) { o.d = pick(g.Rand, o.d/2, o.d+time.Second, o.d+longerSleep) })
 	case "resignal":
 		g.change(p, e, (*op).takesSignal, func(o *op) {
@@ -122,6 +118,22 @@ func (g *generator) apply(p *program, e *edit) {
 		e.text = fmt.Sprintf("the type of %+v: %s", p.reshaped, p.shape)
 		e.allowed, e.incompatible = shapes[p.shape].compatible, !shapes[p.shape].compatible
 	}
+}
+
+// insertedCall draws a call of any kind to go before next. It often resembles next, whose record it could then get.
+func (g *generator) insertedCall(next *op) *op {
+	switch kind := next.kind; {
+	case g.IntN(2) == 0:
+	case kind == opNow, kind == opRand, kind == opUntil, kind == opSleep:
+		return g.opOf(kind, position{depth: 2})
+	case kind == opStep, next.takesSignal():
+		twin := *next
+		twin.site = g.newOp(kind).site
+		return &twin
+	}
+
+	kind := pick(g.Rand, opStep, opPlan, opChild, opRaise, opSleep, opUntil, opSignal, opReceive, opWithin, opNow, opNow, opRand)
+	return g.opOf(kind, position{depth: 2, concurrent: true, nested: true})
 }
 
 // change alters one of the ops that match, if there is one.

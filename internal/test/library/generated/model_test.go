@@ -23,11 +23,11 @@ import (
 //   - The effects that stand are exactly those that this execution leaves standing.
 //
 // So what another version has done before a deploy is accepted if, and only if, the last version would have done it
-// too. There are two exceptions, which concern only time. A sleep may have the length of either version. And after an
-// edit that reorders calls, or adds Now or a wait for a signal, a call counts from when the other version made it.
+// too. There is one exception, which concerns only time: after an edit that reorders calls, a call counts from when the
+// other version made it.
 //
-// The model never reads a journal, and ignores the answers of other invocations: a node that is cut off may see
-// things that are never stored. Only the effects that it causes count.
+// The model never reads a journal, and ignores the answers of a node that was cut off, which may see things that are
+// never stored. For the answers of other nodes, see order_test.go.
 type model struct {
 	*trial
 
@@ -225,6 +225,9 @@ func (m *model) rounds(th *thread, c *invocation, in value) status {
 
 	th.call, th.firstClaim, th.sum = c, len(m.claims), in.Amount
 	th.interrupted = th.interrupted || c.flow.timeout != 0
+	if !th.interrupted && !th.job.redone {
+		m.judgeOrder(c)
+	}
 	return m.list(th, c.flow.rounds[c.round])
 }
 
@@ -515,7 +518,7 @@ func (m *model) call(th *thread, o *op, in value) (amount int, st status) {
 	case opRaise:
 		m.pending = append(m.pending, &job{id: a.raised, in: in, raisedAt: th.earliest, redone: th.job.redone})
 	case opSleep:
-		th.earliest += m.shortest(o) - slack
+		th.earliest += o.d - slack
 		th.sleeps = append(th.sleeps, sleepSite{th.call.run, th.call.round, o.site})
 	case opNow, opUntil:
 		now := time.Duration(a.value.Amount) * time.Millisecond
@@ -541,19 +544,6 @@ func (m *model) allowFailed(owner string, o *op) {
 			m.allow(owner, []*op{{kind: o.kind, label: o.label, flow: f}}, false)
 		}
 	}
-}
-
-// shortest returns the least length that a sleep has in any version.
-func (m *model) shortest(sleep *op) time.Duration {
-	d := sleep.d
-	for _, p := range m.versions {
-		walk(p.root.ops(), func(o *op) {
-			if o.site == sleep.site {
-				d = min(d, o.d)
-			}
-		})
-	}
-	return d
 }
 
 // shortestFrom returns the least length that any version has asked for with the answer of Now that c got at a site. After a

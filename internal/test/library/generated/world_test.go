@@ -55,6 +55,7 @@ type invocation struct {
 	round   int
 
 	answers map[int]answer // by site
+	calls   []*op          // those with an answer, in the order of their answers
 
 	continues bool
 	err       error
@@ -98,7 +99,7 @@ func (b *build) note(c *invocation, o *op, a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a.returned = b.now()
-	c.answers[o.site] = a
+	c.answers[o.site], c.calls = a, append(c.calls, o)
 
 	if a.err != nil {
 		b.logf("    invocation %d, %d: %s: %.150v", c.id, o.site, o.kind, a.err)

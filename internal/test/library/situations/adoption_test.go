@@ -299,6 +299,7 @@ func TestChangedHandler_AnInsertedReceiveLeavesOtherMessages(t *testing.T) {
 		must.OK(d.t, d.n.TellRun(d.t.Context(), "r", distgear.Signal{Name: "old", Value: "a"}))
 		d.settle()
 		d.resume("receive:new receive:old wait")
+		d.adopt("r", differs)
 		must.OK(d.t, d.n.TellRun(d.t.Context(), "r", distgear.Signal{Name: "new", Value: "x"}))
 		d.settle()
 		d.wantEnd("r", "x a")

@@ -110,17 +110,25 @@ func script(w *world, words *atomic.Value) (*distgear.Event[string, string], dis
 }
 
 func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
-	for _, c := range []struct{ name, before, after, parked, result string }{
-		{name: "a finished sleep is longer", before: "sleep:1h charge:a", after: "sleep:900h charge:a"},
-		{name: "the last sleep is longer", before: "charge:a sleep:1h", after: "charge:a sleep:900h"},
-		{name: "a time is added", before: "sleep:1h charge:a sleep:2h now", after: "sleep:1h now charge:a sleep:2h now", result: "01h 03h"},
-		{name: "a time is removed", before: "now sleep:1h charge:a now", after: "sleep:1h charge:a now", result: "01h"},
-		{name: "a poll is added", before: "charge:a", after: "poll:stop charge:a"},
+	for _, c := range []struct{ name, before, after, parked string }{
 		{name: "two finished steps swap", before: "charge:a charge:b", after: "charge:b charge:a"},
+		{name: "a finished sleep is longer", before: "sleep:1h charge:a", after: "sleep:900h charge:a", parked: "it asks for the sleep of 900h"},
+		{name: "the last sleep is longer", before: "charge:a sleep:1h", after: "charge:a sleep:900h", parked: "it asks for the sleep of 900h"},
+		{name: "a time is added", before: "sleep:1h charge:a now", after: "sleep:1h now charge:a now", parked: "it asks for Run.Now"},
+		{name: "a time is added before the last one", before: "now", after: "now now", parked: "has not come to the signal go"},
+		{name: "a time is removed", before: "now sleep:1h charge:a now", after: "sleep:1h charge:a now", parked: "has not come to Run.Now"},
+		{name: "a time moves behind a step", before: "now charge:a", after: "charge:a now", parked: "has not come to Run.Now"},
+		{name: "a time moves behind a signal, after a race", before: "race:a now signal:paid", after: "race:a signal:paid now", parked: "has not come to Run.Now"},
+		{name: "a time moves before a step, after a race", before: "race:a charge:b now", after: "race:a now charge:b", parked: "it asks for Run.Now"},
+		{name: "a signal and a step swap", before: "signal:paid charge:a", after: "charge:a signal:paid", parked: "has not come to the signal paid"},
+		{name: "a poll is added", before: "charge:a", after: "poll:stop charge:a", parked: "it asks for the signal stop"},
+		{name: "a wait is added", before: "charge:a", after: "signal:paid charge:a", parked: "it asks for the signal paid"},
+		{name: "a step is added before the open wait", before: "charge:a", after: "charge:a charge:b", parked: "has not come to the signal go"},
+		{name: "a sleep is removed before the open wait", before: "sleep:1h", after: "", parked: "has not come to the sleep of 1h"},
 		{name: "a sleep is added", before: "charge:a", after: "sleep:1h charge:a", parked: "it asks for the sleep of 1h0m0s"},
-		{name: "a sleep is added before two others", before: "sleep:1h sleep:9h30s", after: "sleep:900h sleep:1h sleep:9h30s", parked: "it asks for the sleep of 1h0m0s"},
-		{name: "a sleep is added before the last one", before: "sleep:1h", after: "sleep:900h sleep:1h", parked: "a new sleep before the sleep of 1h0m0s"},
-		{name: "a sleep is removed", before: "sleep:1h charge:a", after: "charge:a", parked: "has the sleep of 1h0m0s"},
+		{name: "a sleep is added before two others", before: "sleep:1h sleep:9h30s", after: "sleep:900h sleep:1h sleep:9h30s", parked: "it asks for the sleep of 900h"},
+		{name: "a sleep is added before the last one", before: "sleep:1h", after: "sleep:900h sleep:1h", parked: "it asks for the sleep of 900h"},
+		{name: "a sleep is removed", before: "sleep:1h charge:a", after: "charge:a", parked: "has not come to the sleep of 1h0m0s"},
 		{name: "the first of two sleeps is removed", before: "sleep:10h30s until:900h charge:a", after: "until:900h charge:a", parked: "has not come to the sleep of 10h0m30s"},
 		{name: "a race is added before a sleep", before: "sleep:10h30s", after: "race:a sleep:10h30s", parked: "has not come to the sleep"},
 		{name: "a signal is renamed", before: "signal:paid charge:a", after: "signal:payment charge:a", parked: "has not come to the signal paid"},
@@ -148,9 +156,6 @@ func TestReplay_AChangeParksTheRunOrChangesNothing(t *testing.T) {
 					return
 				}
 				wantState(t, n, f.ID(), record.OK)
-				if out := must.Result(t, f); c.result != "" && out != c.result && time.Local == time.UTC {
-					t.Errorf("the run returned %q, want %q", out, c.result)
-				}
 			}, e, charge)
 		})
 	}
@@ -170,7 +175,22 @@ func TestReplay_AHandlerThatEndsBeforeItsWaitsIsParked(t *testing.T) {
 	}, e, charge)
 }
 
-func TestReplay_AnAddedWaitGoesOnWithItsSignal(t *testing.T) {
+func TestReplay_AHandlerThatEndsBeforeItsOpenWaitIsParked(t *testing.T) {
+	var w world
+	var words atomic.Value
+	e, charge := script(&w, &words)
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		words.Store("charge:a signal:card charge:b")
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		words.Store("charge:a")
+		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "card"}))
+		time.Sleep(time.Minute)
+		wantParked(t, n, f.ID(), "has the signal card, and this handler returned")
+	}, e, charge)
+}
+
+func TestReplay_AnAddedWaitNeedsAnAdoption(t *testing.T) {
 	var w world
 	var words atomic.Value
 	e, charge := script(&w, &words)
@@ -179,10 +199,11 @@ func TestReplay_AnAddedWaitGoesOnWithItsSignal(t *testing.T) {
 		f := must.Raise(t, n, e, "")
 		time.Sleep(time.Minute)
 		words.Store("signal:approved charge:a sleep:1h charge:b")
-		time.Sleep(2 * time.Hour)
-		wantParked(t, n, f.ID(), "send its signal")
-
 		must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "approved"}))
+		time.Sleep(2 * time.Hour)
+		wantParked(t, n, f.ID(), "it asks for the signal approved")
+
+		must.OK(t, n.AdoptRun(t.Context(), f.ID()))
 		time.Sleep(time.Minute)
 		wantState(t, n, f.ID(), record.OK)
 		w.want(t, "charge a", "charge b")
@@ -219,6 +240,7 @@ func TestReplay_ACancelledRunThatLeavesOutACallIsNotOK(t *testing.T) {
 	var w world
 	var words atomic.Value
 	e, charge := script(&w, &words)
+	e.KeepEffects = true
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		words.Store("charge:a sleep:1h charge:b")
 		f := must.Raise(t, n, e, "")
@@ -241,47 +263,58 @@ func TestReplay_AnOpenSleepCanOnlyGetLonger(t *testing.T) {
 			began, f := time.Now(), must.Raise(t, n, e, "")
 			time.Sleep(time.Minute)
 			words.Store(after)
+			time.Sleep(2*time.Hour - 45*time.Second)
+			wantParked(t, n, f.ID(), "has not come to the sleep of 2h")
+
+			must.OK(t, n.AdoptRun(t.Context(), f.ID()))
 			wantResult(t, f, "")
 			must.Equal(t, "the length of "+after, time.Since(began).Round(time.Minute), want)
 		}, e, charge)
 	}
 }
 
-func TestReplay_ASleepWhoseEndKeepsMovingIsParked(t *testing.T) {
-	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
-		return "", r.SleepUntil(ctx, time.Now().Add(time.Hour))
-	})
-	inBubble(t, func(t *testing.T, n *distgear.Node) {
-		f := must.Raise(t, n, e, "")
-		time.Sleep(3 * time.Hour)
-		wantParked(t, n, f.ID(), "for the second time")
-	}, e)
-}
-
-// A handler that computes its sleeps from the clock asks for another length each time.
-func TestReplay_ASleepKeepsItsEnd(t *testing.T) {
-	for name, sleep := range map[string]func(context.Context, *distgear.Run, time.Time) error{
-		"until":  func(ctx context.Context, r *distgear.Run, due time.Time) error { return r.SleepUntil(ctx, due) },
-		"length": func(ctx context.Context, r *distgear.Run, due time.Time) error { return r.Sleep(ctx, time.Until(due)) },
+// DistGear cannot see that a handler reads the clock, but it sees the calls that follow from that.
+func TestReplay_AHandlerThatDependsOnTheClockIsParked(t *testing.T) {
+	due := time.Date(2000, 1, 1, 1, 0, 0, 0, time.UTC)
+	for name, body := range map[string]func(context.Context, *distgear.Run) error{
+		"an end":   func(ctx context.Context, r *distgear.Run) error { return r.SleepUntil(ctx, time.Now().Add(time.Hour)) },
+		"a length": func(ctx context.Context, r *distgear.Run) error { return r.Sleep(ctx, time.Until(due)) },
+		"a branch": func(ctx context.Context, r *distgear.Run) (err error) {
+			if r.Rand(); time.Now().Before(due) {
+				_, err = r.Receive(ctx, "go")
+			}
+			return err
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			late := &distgear.Action[time.Time, int]{Name: "late", Do: func(_ context.Context, due time.Time) (int, error) {
-				return int(time.Since(due).Round(time.Minute).Minutes()), nil
-			}}
-			e := flow(func(ctx context.Context, r *distgear.Run) (all string, err error) {
-				due, minutes := r.Now(), 0
-				for i := 0; i < 3 && err == nil; i++ {
-					due = due.Add(time.Hour)
-					if err = sleep(ctx, r, due); err == nil {
-						minutes, err = late.Run(ctx, r, distgear.Any(), due)
-					}
-					all += strconv.Itoa(minutes)
-				}
-				return all, err
-			})
-			inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, ""), "000") }, e, late)
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) { return "", body(ctx, r) })
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(3 * time.Hour)
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go"}))
+				time.Sleep(time.Minute)
+				wantParked(t, n, f.ID(), "journal of run")
+			}, e)
 		})
 	}
+}
+
+func TestReplay_ASleepKeepsItsEnd(t *testing.T) {
+	late := &distgear.Action[time.Time, int]{Name: "late", Do: func(_ context.Context, due time.Time) (int, error) {
+		return int(time.Since(due).Round(time.Minute).Minutes()), nil
+	}}
+	e := flow(func(ctx context.Context, r *distgear.Run) (all string, err error) {
+		due, minutes := r.Now(), 0
+		for i := 0; i < 3 && err == nil; i++ {
+			due = due.Add(time.Hour)
+			if err = r.SleepUntil(ctx, due); err == nil {
+				minutes, err = late.Run(ctx, r, distgear.Any(), due)
+			}
+			all += strconv.Itoa(minutes)
+		}
+		return all, err
+	})
+	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, ""), "000") }, e, late)
 }
 
 func TestReplay_ALoopOverAMapIsSuspendedHalfway(t *testing.T) {
@@ -630,6 +663,10 @@ func TestReplay_ACallAddedBeforeAWaitDoesNotUseUpItsTime(t *testing.T) {
 				f := must.Raise(t, n, e, "")
 				time.Sleep(time.Minute)
 				changed.Store(true) // the run wakes at 01:00
+				time.Sleep(59*time.Minute + 10*time.Second)
+				wantParked(t, n, f.ID(), "another shape")
+
+				must.OK(t, n.AdoptRun(t.Context(), f.ID()))
 				time.Sleep(8 * time.Hour)
 				wantResult(t, f, "05:30")
 			}, e)

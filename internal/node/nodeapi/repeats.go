@@ -1,0 +1,45 @@
+package nodeapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/net/runner"
+)
+
+// UseAction is the usual advice of RefuseRepeat.
+const UseAction = "move it into an action, and write `out, err := action.Run(ctx, r, distgear.Any(), in)`"
+
+// IsGuarded reports whether ctx is that of a durable event's handler, whose changes must be journaled or refused. A node
+// without durable events does not look at ctx.
+func (n *Node) IsGuarded(ctx context.Context) bool {
+	return n.HasDurableEvents.Load() && runner.GuardOf(ctx) != nil
+}
+
+// RefuseRepeat returns an error if ctx is that of a durable event's handler, which would make a change again in each
+// replay. method names the change, and advice has the line to write instead.
+func (n *Node) RefuseRepeat(ctx context.Context, method, advice string) error {
+	if !n.HasDurableEvents.Load() {
+		return nil
+	}
+	return refuseRepeat(ctx, method, advice)
+}
+
+func refuseRepeat(ctx context.Context, method, advice string) error {
+	guard := runner.GuardOf(ctx)
+	if guard == nil {
+		return nil
+	}
+	return guard.RefuseRepeat(fmt.Sprintf(
+		"%s in a durable handler would be repeated whenever the run resumes: %s; if repeating it is harmless, pass `distgear.Repeatable(ctx)`", method, advice))
+}
+
+// ChangeOnce makes a change with an ID once for all calls of a durable handler, and returns its result to each. method
+// names the change, and identity tells it from others. IsGuarded must be true for ctx, and is false for the context of change.
+func ChangeOnce(ctx context.Context, method string, identity []string, change func(context.Context) ([]byte, error)) ([]byte, error) {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", identity))
+	return runner.GuardOf(ctx).ChangeOnce(method, fmt.Sprintf("%x", sum[:16]), func() ([]byte, error) {
+		return change(runner.AllowRepeats(ctx))
+	})
+}

@@ -1,0 +1,125 @@
+package journal
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"strings"
+)
+
+// An adoption holds for the rest of a run, because the journal keeps each of its decisions: which call of the changed
+// handler stands for a recorded step or sleep, and which recorded calls the handler no longer makes. Release 0.5.0
+// ignores these records, and so leaves the run to other nodes.
+
+// Names of Value records.
+const (
+	// adoptedStepsValue is the prefix, before a plan, for its PlanHistory.adoptedSteps.
+	adoptedStepsValue = "adopted steps of plan "
+	// droppedValue holds the index of a call among those with its key, and that key.
+	droppedValue = "dropped call"
+)
+
+// adoptionMark is the content of a LenientValue record that an operator's decision has caused.
+const adoptionMark = "adopted"
+
+// Loosen returns the record which says that the handler goes on although it differs. isAdoption says that an operator
+// has decided so.
+func (h *History) Loosen(isAdoption bool) *Record {
+	clear(h.openWaits)
+	if !isAdoption {
+		return &Record{Kind: Value, Name: LenientValue}
+	}
+	return &Record{Kind: Value, Name: LenientValue, Input: []byte(adoptionMark)}
+}
+
+// IsBeingAdopted reports whether an adoption has begun, and the handler has not reached all recorded plans since.
+func (h *History) IsBeingAdopted() bool { return h.isBeingAdopted }
+
+// WasParkedForChange reports whether the last record parks the run because its handler differs from the journal.
+func (h *History) WasParkedForChange() bool { return h.parkedForChange == h.Last }
+
+// AdoptSteps lets the steps of current stand for the sent steps of p from now on. A sent step keeps its recorded input
+// and target, which its retries and its undo need. match pairs the plans completely. AdoptSteps returns the record
+// of the decision, or nil if no sent step differs.
+func (p *PlanHistory) AdoptSteps(current *Plan, match *StepMatch) *Record {
+	var changed []Step
+	facts := p.Facts()
+	for cur, rec := range match.JournalStep {
+		step, recorded := current.Steps[cur], &p.Shape.Steps[rec]
+		sameTarget := step.Node == recorded.Node && slices.Equal(step.Labels, recorded.Labels)
+		sameInput := step.Computed == recorded.Computed && bytes.Equal(step.Input, recorded.Input) && !slices.Contains(match.SentChanged, cur)
+		if facts[rec].Sent && !(sameTarget && sameInput) {
+			step.Name, step.After, step.Input = recorded.Name, nil, bytes.Clone(step.Input)
+			changed = append(changed, step)
+		}
+	}
+	if changed == nil {
+		return nil
+	}
+
+	var u Unit
+	u.Add(&Record{Kind: Planned, Shape: &Plan{Name: p.Shape.Name, Steps: changed}})
+	p.adoptedSteps = changed
+	return &Record{Kind: Value, Name: adoptedStepsValue + p.Shape.Name, Input: u.Bytes(0)}
+}
+
+// RevokeAdoptedSteps returns the record that takes back AdoptSteps.
+func (p *PlanHistory) RevokeAdoptedSteps() *Record {
+	return &Record{Kind: Value, Name: adoptedStepsValue + p.Shape.Name}
+}
+
+// AsAdopted returns a copy of the plan, for comparisons only, in which the sent steps are as the adopted handler makes
+// them. It returns nil if no adoption has changed a sent step.
+func (p *PlanHistory) AsAdopted() *PlanHistory {
+	if p.adoptedSteps == nil {
+		return nil
+	}
+
+	byName := map[string]*Step{}
+	for i := range p.adoptedSteps {
+		byName[p.adoptedSteps[i].Name] = &p.adoptedSteps[i]
+	}
+	adopted := &PlanHistory{Shape: &Plan{Name: p.Shape.Name, Rollback: p.Shape.Rollback, Steps: slices.Clone(p.Shape.Steps)}, Records: slices.Clone(p.Records)}
+	for i := range adopted.Records {
+		r := &adopted.Records[i]
+		if r.Kind != Sent {
+			continue
+		}
+		if step := &adopted.Shape.Steps[r.Step]; byName[step.Name] != nil {
+			now := byName[step.Name]
+			step.Input, step.Computed, step.Node, step.Labels, step.Elsewhere = now.Input, now.Computed, now.Node, now.Labels, now.Elsewhere
+			r.HasInput = false
+		}
+	}
+	return adopted
+}
+
+// Drop keeps all later calls from claiming a recorded value or sleep, and returns the record of that.
+func (h *History) Drop(c *Call) *Record {
+	index := slices.Index(h.byKey[c.Key].all, c)
+	c.Claimed = true
+	return &Record{Kind: Value, Name: droppedValue, Input: append(binary.AppendUvarint(nil, uint64(index)), c.Key...)}
+}
+
+// addAdopted applies a record of AdoptSteps or Drop, and reports whether the name is that of one. A fork or a retry
+// may have removed the call that the record names.
+func (h *History) addAdopted(name string, v []byte) bool {
+	if name == droppedValue {
+		if index, n := binary.Uvarint(v); n > 0 && index < uint64(len(h.byKey[string(v[n:])].all)) {
+			h.byKey[string(v[n:])].all[index].Claimed = true
+		}
+		return true
+	}
+
+	plan, ok := strings.CutPrefix(name, adoptedStepsValue)
+	if !ok {
+		return false
+	}
+	if at := h.Find(plan); at >= 0 {
+		h.Plans[at].adoptedSteps = nil
+		if _, records, err := Parse(v); err == nil && len(records) == 1 && records[0].Kind == Planned {
+			h.Plans[at].adoptedSteps = records[0].Shape.Steps
+		}
+	}
+	return true
+}

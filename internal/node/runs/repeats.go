@@ -1,0 +1,88 @@
+package runs
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/journal"
+)
+
+// A handler can change things with its context and without its run, and would do so again in each replay. If the change
+// has an ID, the journal keeps its result. The ID alone would not do, because the ledger may forget it before the run's
+// last replay. It only covers the moment between the change and its record. Any other change is refused.
+
+// RefuseRepeat implements runner.Holder. It locks the run.
+func (ds *durableState) RefuseRepeat(reason string) error {
+	ds.run.mu.Lock()
+	switch {
+	case errors.Is(ds.stopErr, errEnded): // no replay follows
+		ds.run.mu.Unlock()
+		return nil
+	case ds.resumed && !ds.past.RefusesRepeats() && !ds.run.cancelled:
+		// An earlier release has let this run make the change. An error would now fail the run, and roll it back.
+		_ = ds.parkForOtherVersion(fmt.Sprintf("the handler has another shape than the journal of run %s allows: %s", ds.run.id, reason))
+	}
+	ds.run.mu.Unlock()
+
+	if err := ds.cancelIfStopped(); err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %s", fault.ErrInvalid, reason)
+}
+
+// The first byte of the recorded result of a change.
+const (
+	changeSucceeded = iota
+	changeFailed
+)
+
+// ChangeOnce implements runner.Holder. It locks the run.
+func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error) {
+	recorded, ok, err := ds.claimChange(kind, identity)
+	switch {
+	case errors.Is(err, errEnded):
+		return change()
+	case err != nil:
+		return nil, ds.cancelIfStopped()
+	case ok && len(recorded) > 0 && recorded[0] == changeSucceeded:
+		return recorded[1:], nil
+	case ok && len(recorded) > 0:
+		e, _ := wire.ParseError(recorded[1:]) // nil reads as "unknown"
+		return nil, fault.FromWire(e)
+	}
+
+	if err := ds.BeforeEffect(); err != nil {
+		return nil, err
+	}
+	result, err := change()
+	recorded = append([]byte{changeSucceeded}, result...)
+	if err != nil {
+		recorded = wire.AppendError([]byte{changeFailed}, fault.Report(err).Error)
+	}
+
+	ds.run.mu.Lock()
+	if ds.stopErr == nil {
+		ds.unit.Add(journal.ChangeRecord(kind, identity, recorded))
+		ds.flushSoon()
+	}
+	ds.run.mu.Unlock()
+	if stopped := ds.cancelIfStopped(); stopped != nil && !errors.Is(stopped, errEnded) {
+		return nil, stopped
+	}
+	return result, err
+}
+
+// claimChange returns the recorded result of a change, and reports whether there is one. It locks the run.
+func (ds *durableState) claimChange(kind, identity string) (recorded []byte, ok bool, err error) {
+	ds.run.mu.Lock()
+	defer ds.run.mu.Unlock()
+	if recorded, ok = ds.past.ClaimChange(kind, identity); ok || !ds.past.HasUnclaimedChange(kind) {
+		return recorded, ok, ds.stopErr
+	}
+
+	// It may be a recorded change with another ID or value, so the handler has to show first that it fits the journal.
+	ds.replay.awaitOver(&blockedCall{kind: journal.RaisedCall, keys: []string{kind}, input: []byte(identity)})
+	return nil, false, ds.stopErr
+}

@@ -1,0 +1,167 @@
+package situations
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/record"
+)
+
+// This file is about one adoption, which holds for the rest of a run.
+
+func TestAdoption_HoldsForTheRestOfTheRun(t *testing.T) {
+	for _, c := range []struct {
+		name, before, after string
+		effects             []string // besides the last step
+		takes               time.Duration
+		drawn               string
+	}{
+		{name: "inputs", before: "charge:a charge:b", after: "charge:x charge:y", effects: []string{"charge a", "charge b"}},
+		{name: "inputs in races", before: "race:a race:b", after: "race:x race:y", effects: []string{"charge a", "charge b"}},
+		{name: "an input after a new wait", before: "charge:a", after: "signal:go charge:x", effects: []string{"charge a"}},
+		{name: "a finished sleep", before: "sleep:1h charge:a", after: "sleep:900h charge:a", effects: []string{"charge a"}},
+		{name: "a new sleep", before: "charge:a", after: "sleep:3h charge:a", effects: []string{"charge a"}, takes: 3 * time.Hour},
+		{name: "an equal sleep after a removed one", before: "sleep:2h", after: "signal:go sleep:2h", takes: 2 * time.Hour},
+		{name: "a longer sleep after a removed one", before: "sleep:1h", after: "signal:go sleep:5h", takes: 5 * time.Hour},
+		{name: "a removed time", before: "now sleep:2h charge:a now", after: "sleep:2h charge:a now", effects: []string{"charge a"}, drawn: "02"},
+		{name: "a time after a removed one", before: "now", after: "signal:go now", drawn: "10"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var w world
+			var words atomic.Value
+			e, charge := script(&w, &words)
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				words.Store(c.before + " signal:go")
+				f, began := must.Raise(t, n, e, ""), time.Now()
+				tell := func(name string) {
+					must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: name}))
+					time.Sleep(time.Minute)
+				}
+				time.Sleep(10 * time.Hour)
+
+				words.Store(c.after + " signal:more sleep:1m signal:last charge:z")
+				if !strings.Contains(c.after, "signal:go") {
+					words.Store(c.after + " signal:go signal:more sleep:1m signal:last charge:z")
+				}
+				tell("go")
+				wantState(t, n, f.ID(), record.Parked)
+				must.OK(t, n.AdoptRun(t.Context(), f.ID()))
+				time.Sleep(time.Minute)
+				tell("more")
+				time.Sleep(time.Minute)
+				tell("last")
+
+				time.Sleep(c.takes - 10*time.Minute)
+				if c.takes != 0 {
+					w.want(t, c.effects...)
+				}
+				time.Sleep(20 * time.Minute)
+				wantState(t, n, f.ID(), record.OK)
+				w.want(t, append(c.effects, "charge z")...)
+				if hours, _ := time.ParseDuration(c.drawn + "h"); c.drawn != "" {
+					wantResult(t, f, began.Add(hours).Format("15h"))
+				}
+			}, e, charge)
+		})
+	}
+}
+
+// The ledger forgets the decision when the run waits, and the handler has not reached the changed step by then.
+func TestAdoption_OutlastsANewWait(t *testing.T) {
+	deployed(t, "charge:a wait", func(d *deploy) {
+		d.resume("receive:new charge:x wait")
+		d.adopt("r", differs)
+		must.OK(d.t, d.n.TellRun(d.t.Context(), "r", distgear.Signal{Name: "new", Value: "n"}))
+		d.settle()
+		d.wantEnd("r", "n a", "charge a")
+	})
+}
+
+func TestAdoption_AWrongPairOfPlansIsFoundByALaterOwner(t *testing.T) {
+	deployed(t, "charge:a wait", func(d *deploy) {
+		d.resume("charge:x wait wait charge:a")
+		d.adopt("r", differs)
+		d.resume("charge:x wait wait charge:a")
+		wantParked(d.t, d.n, "r", mispaired)
+		d.want(d.t, "charge a")
+	})
+}
+
+func TestAdoption_DoesNotCoverALaterRelease(t *testing.T) {
+	deployed(t, "charge:a wait", func(d *deploy) {
+		d.resume("charge:x wait wait")
+		d.adopt("r", differs)
+		d.resume("charge:y wait wait")
+		wantParked(d.t, d.n, "r", differs)
+	})
+}
+
+func TestAdoption_CostsOneReplay(t *testing.T) {
+	for name, turn := range map[string]func(ctx context.Context, r *distgear.Run, think *distgear.Action[string, string], prompt string) error{
+		"steps": func(ctx context.Context, r *distgear.Run, think *distgear.Action[string, string], prompt string) error {
+			_, err := think.Run(ctx, r, distgear.Any(), prompt)
+			return err
+		},
+		"computed inputs": func(ctx context.Context, r *distgear.Run, think *distgear.Action[string, string], prompt string) error {
+			var p distgear.Plan
+			think.StepFunc(&p, distgear.Any(), func() (string, error) { return prompt, nil })
+			return r.Do(ctx, &p)
+		},
+		"races": func(ctx context.Context, r *distgear.Run, think *distgear.Action[string, string], prompt string) error {
+			_, err := r.First(ctx, sleepBranch(r, time.Hour), func(ctx context.Context) error {
+				_, err := think.Run(ctx, r, distgear.Any(), prompt)
+				return err
+			})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const turns = 40
+			var w world
+			var version, calls atomic.Int64
+			think := w.action("think")
+			e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+				calls.Add(1)
+				for i := 0; i < turns && err == nil; i++ {
+					err = turn(ctx, r, think, fmt.Sprint(version.Load(), " ", i))
+				}
+				for i := 0; i < 2 && err == nil; i++ {
+					if _, err = r.Receive(ctx, "answer"); err == nil {
+						_, err = think.Run(ctx, r, distgear.Any(), "answer")
+					}
+				}
+				return "", err
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				answer := func() {
+					time.Sleep(time.Minute)
+					must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "answer"}))
+					time.Sleep(time.Minute)
+				}
+				time.Sleep(time.Minute)
+				version.Store(1)
+				answer()
+				wantParked(t, n, f.ID(), differs)
+
+				calls.Store(0)
+				began := time.Now()
+				must.OK(t, n.AdoptRun(t.Context(), f.ID()))
+				time.Sleep(5*time.Second - time.Since(began))
+				must.Equal(t, "steps, 5 s after the adoption", len(w.list()), turns+1)
+				must.Equal(t, "calls of the handler", calls.Load(), 1)
+
+				answer()
+				wantState(t, n, f.ID(), record.OK)
+				must.Equal(t, "steps", len(w.list()), turns+2)
+			}, e, think)
+		})
+	}
+}
