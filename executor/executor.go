@@ -135,8 +135,8 @@ type Config struct {
 	Retain time.Duration
 
 	// RetainFailed is Retain for a durable task that has failed permanently or has missed its Deadline,
-	// so that an operator can still find and retry it; zero means 7 days, or Retain if that is
-	// longer. Until then its ID makes no new task. It needs feature level 11.
+	// so that an operator can still find and retry it; zero means until it is retried or
+	// deleted. Until then its ID makes no new task. It needs feature level 11.
 	RetainFailed time.Duration
 
 	// Grace is how long running tasks may continue after the context of their Work has ended or

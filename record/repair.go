@@ -44,6 +44,10 @@ const (
 	// These two end a failed run that is parked because it has steps whose Undo was never called.
 	RepairRollback RepairAction = "rollback" // those steps are undone first, the last one first
 	RepairKeep     RepairAction = "keep"     // they stay done
+
+	// RepairAcknowledge records that an operator has seen the [Run.Untaken] signals of a run. Until then the run has the
+	// label distgear:signals=untaken, is kept, and is a finding of the doctor.
+	RepairAcknowledge RepairAction = "acknowledge"
 )
 
 // Repaired is the result of a [Repair] for one run. Repairs of tasks and purges of queues report in the same form.

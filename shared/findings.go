@@ -168,6 +168,7 @@ func (h *Health) checkDurableRuns(e *tasks.ExecutorInfo) {
 	}
 	h.checkMissingWorkers(e)
 	h.checkRunBacklogs(e)
+	h.checkEndedRuns(e)
 
 	if e.Parked > 0 {
 		h.addFinding("parked", fmt.Sprintf("durable runs wait for an operator: %d are parked", e.Parked),

@@ -3,10 +3,11 @@ package shared
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/node/tasks"
+	"github.com/distgear/distgear/record"
 )
 
 // This file has the findings about work that was accepted and does not advance, or that is refused.
@@ -30,7 +31,7 @@ func (h *Health) checkRoom(executors []tasks.ExecutorInfo) {
 		do = giveDirectory + ", or more memory"
 	}
 	h.addFinding("no-room", fmt.Sprintf("new durable runs and tasks are refused: the hub has no space to keep more that have ended; these take %.1f MiB", float64(bytes)/(1<<20)),
-		do+"; raise its --retain-bytes if that is set; or wait until old ones expire, and shorten Retain for later ones")
+		do+"; raise its --retain-bytes if that is set; delete failed ones, which stay unless RetainFailed is set; or wait until old ones expire, and shorten Retain for later ones")
 }
 
 // checkStuck adds a finding about stuck runs. The hub counts those that wait for their next attempt, and the
@@ -113,23 +114,39 @@ func (h *Health) checkHungTasks(e *tasks.ExecutorInfo, name string) {
 		fmt.Sprintf("`distgear tasks %s --state leased` shows their nodes: restart those, and make the action return when its context ends", e.Name))
 }
 
-// failureNews is how long a durable task that has failed for good is a finding, unless it is retried.
+// failureNews is how long a durable task that has failed for good is a finding at least, however short its RetainFailed is.
 const failureNews = time.Hour
 
-// checkFailedTasks adds a finding about durable tasks that have failed for good lately. Their submitters may be gone,
-// whereas the submitter of any other task gets its error.
+// checkFailedTasks adds a finding about durable tasks that have failed for good, and that nobody has retried or deleted.
+// Their submitters may be gone, whereas the submitter of any other task gets its error.
 func (h *Health) checkFailedTasks(e *tasks.ExecutorInfo) {
 	ago := func(t tasks.Trouble) time.Duration { return time.Duration(max(e.Now-t.At, 0)) * time.Millisecond }
 	recent := slices.DeleteFunc(slices.Clone(e.LastFailed), func(t tasks.Trouble) bool { return ago(t) >= failureNews })
-	if e.Node != "" || len(recent) == 0 {
+	count := max(len(recent), e.States["failed"]+e.States["late"])
+	if e.Node != "" || count == 0 {
 		return
 	}
 
-	count, last := strconv.Itoa(len(recent)), recent[len(recent)-1]
-	if len(recent) == tasks.MaxTroubles {
-		count += " or more"
+	what := fmt.Sprintf("executor %q has tasks that have failed permanently: %d", e.Name, count)
+	if n := len(e.LastFailed); n > 0 {
+		last := e.LastFailed[n-1]
+		what += fmt.Sprintf("; the latest is %q of %q, %v ago: %q", last.ID, last.Kind, ago(last).Round(time.Second), last.Message)
 	}
-	h.addFinding("failed", fmt.Sprintf("executor %q has tasks that have failed permanently in the last hour: %s; the latest is %q of %q, %v ago: %q",
-		e.Name, count, last.ID, last.Kind, ago(last).Round(time.Second), last.Message),
-		fmt.Sprintf("`distgear tasks %s --state failed` lists them while RetainFailed lasts; remove the cause, then `distgear tasks retry %s ID`", e.Name, e.Name))
+	h.addFinding("failed", what, fmt.Sprintf(
+		"`distgear tasks %s --state failed` lists them, or `--state late`; remove the cause, then `distgear tasks retry %[1]s ID`, or `distgear tasks delete %[1]s ID`", e.Name))
+}
+
+// checkEndedRuns adds a finding about signals that runs have ended without, and a note about failed runs. Many a run is
+// meant to fail, as an order does that is declined.
+func (h *Health) checkEndedRuns(e *tasks.ExecutorInfo) {
+	if e.Untaken > 0 {
+		h.addFinding("untaken", fmt.Sprintf("durable runs have ended without taking a signal that was accepted for them: %d", e.Untaken),
+			"`distgear runs list --label "+runlog.UntakenLabel+"="+runlog.UntakenValue+"` lists them, `distgear runs show ID` shows the signals; "+
+				"do what they ask for by hand, then `distgear runs acknowledge ID`")
+	}
+	if failed, undone := e.RunStates[record.Failed], e.RunStates[record.RolledBack]; failed+undone > 0 {
+		h.addNote("failed", fmt.Sprintf("durable runs have failed, and are kept: %d failed, %d rolled back", failed, undone),
+			"`distgear runs list --state failed --state rolled-back` lists them; `distgear runs retry` resumes them, and `distgear runs delete` "+
+				"or the event's RetainFailed removes them")
+	}
 }

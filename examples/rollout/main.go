@@ -65,7 +65,7 @@ var check, reserve, ship = newAction("check"), newAction("reserve"), newAction("
 
 // handlers returns the handlers of the current version.
 func handlers() []distgear.Handler {
-	order := &distgear.Event[string, string]{Name: "order", Durable: true, Version: 1, On: func(ctx context.Context, r *distgear.Run, what string) (string, error) {
+	order := &distgear.Event[string, string]{Name: "order", Durable: true, Rollback: true, Version: 1, On: func(ctx context.Context, r *distgear.Run, what string) (string, error) {
 		p := distgear.Plan{Name: "accept", Rollback: true}
 		var checked []distgear.Dep
 		if r.Version() >= 1 { // delete this condition when no order has a lower version
@@ -82,7 +82,7 @@ func handlers() []distgear.Handler {
 
 // handlersBefore returns the handlers of the first version. A real program would not keep them.
 func handlersBefore() []distgear.Handler {
-	order := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, what string) (string, error) {
+	order := &distgear.Event[string, string]{Name: "order", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, what string) (string, error) {
 		p := distgear.Plan{Name: "accept", Rollback: true}
 		reserve.Step(&p, distgear.Any(), what)
 		if err := r.Do(ctx, &p); err != nil {

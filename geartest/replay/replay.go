@@ -288,6 +288,9 @@ func (f *frontier) judge(ctx context.Context, a *appendRequest) (decided bool, e
 	if g := a.Release; g != nil {
 		switch g.Reason {
 		case journal.Parked:
+			if strings.HasPrefix(g.Text, journal.EffectsStand) { // it has reached all plans, and has failed
+				return true, nil
+			}
 			return true, &Difference{f.id, g.Text}
 		case journal.Panicked:
 			return true, &Difference{f.id, "its handler panicked: " + g.Text}

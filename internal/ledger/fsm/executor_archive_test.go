@@ -366,7 +366,8 @@ func checkReplicasAgree(t *testing.T, snapshots int, newLedger func(*testing.T) 
 
 		replica := l.replicateDuring(100, func() { step(l, rng) })
 		got, want := replica.executor(proto.RunsExecutor), l.executor(proto.RunsExecutor)
-		if replica.runsState().Stuck != l.runsState().Stuck || indexSizes(got) != indexSizes(want) || got.Due() != want.Due() {
+		restored, written := replica.runsState(), l.runsState()
+		if restored.Stuck != written.Stuck || restored.Untaken != written.Untaken || indexSizes(got) != indexSizes(want) || got.Due() != want.Due() {
 			t.Fatalf("what is derived differs:\nreplica %+v\nwriter  %+v", got.Executor, want.Executor)
 		}
 		archived += l.runsState().Ended - (want.Queue().Known() - want.Len())

@@ -184,11 +184,12 @@ const TasksAwaited = 4
 // A of VerbTaskOperate, for runs of durable events. With these verbs, and with VerbRunSignal, the name of the operator
 // precedes the rest of Val, if it is known. B is the name's length.
 const (
-	RunCancel    = 16 + iota // undo what was done; a run that no node has begun ends at once
-	RunAdopt                 // resume a parked run, whose plans may have another shape now
-	RunUnwind                // undo a run that has ended and kept its journal
-	RunTerminate             // end the run and undo nothing; Val: why
-	RunNote                  // only add a note to the run's record; Val: a verb, a zero byte, and to what or why
+	RunCancel      = 16 + iota // undo what was done; a run that no node has begun ends at once
+	RunAdopt                   // resume a parked run, whose plans may have another shape now
+	RunUnwind                  // undo a run that has ended and kept its journal
+	RunTerminate               // end the run and undo nothing; Val: why
+	RunNote                    // only add a note to the run's record; Val: a verb, a zero byte, and to what or why
+	RunAcknowledge             // from LevelStrict on: an operator has seen the signals that an ended run has not taken; Val: why
 )
 
 // An executor notifies the sessions that have it open by outputs with Req 0 and the code machine.Message. Num is the task's
@@ -205,7 +206,7 @@ const (
 // A worker answers a Recall by VerbLeaseReturn, unless its report is on the way.
 
 // AuxRunSignal is Aux, instead of a taskqueue.Code, of the output that brings a signal to the owner of a run. Val is encoded by
-// runlog.AppendSignal.
+// runlog.AppendSignal, and Key by runlog.AppendArrivals.
 const AuxRunSignal = 64
 
 // AuxRunFields is Aux of the output that directly precedes the lease of a run, if the run has fields that a lease has no place

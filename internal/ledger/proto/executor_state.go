@@ -52,6 +52,8 @@ type ExecutorState struct {
 
 	Sealed []taskqueue.SealedBacklog `json:"sealed,omitempty"` // from LevelWorkflows on
 
+	Untaken int `json:"untaken,omitempty"` // runs that have ended with signals that nobody has acknowledged; from LevelStrict on
+
 	SealedReplies map[string]int `json:"sealed_replies,omitempty"` // of runs: how many stored replies need each key, by its ID
 
 	// Hubs and nodes below LevelChecks leave these out.

@@ -200,6 +200,7 @@ func (x *Executor) whyNeeded(id string) string {
 
 // deleteTask removes an ended task that findStored has returned, and what the table has for it.
 func (x *Executor) deleteTask(c *Call, t *task) {
+	x.unmark(t)
 	if _, archived := x.copies[t]; archived {
 		delete(x.copies, t)
 		x.archive.Remove(t.ID)

@@ -34,6 +34,7 @@
 //   - runs_waits.go, runs_family.go, runs_retention.go, runs_outcomes.go: what they wait for, their children,
 //     how long they are kept, and outcomes that nodes have deposited
 //   - runs_labels.go, runs_search.go, runs_retry.go: their labels, searches among them, and retries of failed ones
+//   - runs_untaken.go, executor_failed.go: ended work that stays until an operator acts
 //   - runs_wakes.go: the check that something will wake each suspended run
 //   - runs_superseded.go: failed runs whose IDs others have taken
 //   - pauses.go, deletion.go: pauses of events, actions and keys, and deleting ended tasks

@@ -49,6 +49,9 @@ type Executor struct {
 	debounceState
 	flowState
 	pauseState
+	untakenState
+
+	strict bool // proto.LevelStrict applies to the present call; the queue's Keeper has no Call
 
 	mayHaveDeleted bool // the table may have a key with keyDeleted; it spares other executors the lookups
 }
@@ -342,7 +345,8 @@ func (x *Executor) submit(c *Call) {
 
 // noRoomReason explains the refusal of a new ID.
 const noRoomReason = "the hub has no room to keep further runs and tasks for their time after they have ended: " +
-	"give it more disk, or memory if it has no directory, or raise its --retain-bytes if that is set; a shorter Retain prevents this"
+	"give it more disk, or memory if it has no directory, or raise its --retain-bytes if that is set; a shorter Retain prevents this. " +
+	"Failed runs and tasks stay until they are retried or deleted, unless RetainFailed is set"
 
 // noRoomReason returns why an executor refuses a new ID.
 func (c *Call) noRoomReason() []byte {
@@ -553,6 +557,7 @@ func (x *Executor) flushEffects(c *Call) {
 
 	x.out.Reset()
 	x.endState, x.untaken = "", nil
+	x.markEndedRuns(c)
 	if x.endReservations() || x.settleEnded(c) {
 		x.flushEffects(c)
 		return

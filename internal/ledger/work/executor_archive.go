@@ -81,6 +81,7 @@ func (x *Executor) attachTable(tbl *table.Map, codec *archive.Codec) {
 	x.loadRetentions()
 	x.loadDebounceState()
 	x.loadOperatorState()
+	x.countMarkedRuns()
 	_, x.signalsDue = x.firstExpiry()
 }
 
@@ -126,6 +127,7 @@ func (x *Executor) revive(t *task) {
 // forgetEnded forgets an ended task that find has returned.
 func (x *Executor) forgetEnded(t *task) {
 	x.revive(t)
+	x.unmark(t)
 	x.queue.ForgetEnded(t)
 }
 
@@ -165,7 +167,7 @@ func (x *Executor) decodeArchived(id string, data []byte) *task {
 }
 
 // keptUntil returns when the time of an ended task is over, in ms.
-func (x *Executor) keptUntil(t *task) int64 { return t.Since + x.queue.Retention(t) }
+func (x *Executor) keptUntil(t *task) int64 { return min(t.Since+x.queue.Retention(t), forever) }
 
 // isKept reports whether a task still counts: its time is not over, or another run may need it.
 func (x *Executor) isKept(t *task) bool {
@@ -207,6 +209,9 @@ const recheckAfter = 6 * 3_600_000
 func (x *Executor) classify(r *archive.Record, t *task) {
 	r.Until, r.Marks, r.Dispensable = x.keptUntil(t), stateMark(t.StateName())|kindMarks(t.Kind()), t.Generated
 	r.Class, r.CountedUntil = byte(t.Ending()), x.keptUntil(t)
+	if x.isUnattended(t) || x.isMarked(t) {
+		r.Dispensable = false
+	}
 	x.fileForSearch(r, t)
 	if t.Outcome == taskqueue.OK && t.IsNotOK() {
 		r.Marks |= undoneMark
@@ -339,13 +344,13 @@ func (k *keeper) Ending(t *task) (retain int64) {
 	switch x := (*Executor)(k); {
 	case x.keepsRuns():
 		x.finishRun(t)
-		retain = x.retentions[t.Kind()].For(t.Outcome)
+		retain = x.retentionOf(t, x.retentions[t.Kind()].Retention)
 		if r := x.runs[t.Number]; r != nil {
 			retain = max(retain, r.KeptUntil()-x.queue.Now())
 		}
 	case x.tasksAsRuns && t.HasFailed():
 		// Cancelled tasks are left out, unlike cancelled runs: InvokeAny and Map cancel tasks as a matter of course.
-		retain = runlog.Retention{OK: x.queue.Retention(t), Failed: x.queue.Limits().RetainFailed}.For(t.Outcome)
+		retain = x.retentionOf(t, runlog.Retention{OK: x.queue.Retention(t), Failed: x.queue.Limits().RetainFailed})
 	}
 	return retain
 }

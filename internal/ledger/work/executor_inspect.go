@@ -27,6 +27,7 @@ func (x *Executor) State(name string, now int64, serves func(kind string, labels
 	if x.archive != nil {
 		st.Ended, st.ArchivedBytes = st.Ended+x.archive.Len(), x.table.Bytes()
 	}
+	st.Untaken = x.markedRuns
 	x.completeCounts(&st, now)
 	return st
 }

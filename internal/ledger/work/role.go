@@ -30,6 +30,7 @@ func (x *Executor) useRules(c *Call) {
 	}
 
 	x.datesRuns = c.Workflows
+	x.strict = c.Strict
 	x.tasksAsRuns = c.Checks && role == roleTasks
 	x.queue.SetKeyOrder(x.tasksAsRuns)
 	x.queue.SetIDRules(idRules(c, role))

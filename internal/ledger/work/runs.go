@@ -307,6 +307,9 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 	if err != nil {
 		return 0, err
 	}
+	if c.Strict && runlog.IsUserSignal(s.Name) {
+		s = r.DateLatestSignal(c.Now)
+	}
 	if wake {
 		x.removeWaits(waits)
 	}
@@ -327,7 +330,7 @@ func (x *Executor) storeSignal(c *Call, t *task, r *runlog.Run, sent *runlog.Sig
 	x.needKey(c, t, sealed.KeyOf(s.Value))
 	if t.State == taskqueue.Leased && t.Epoch == epoch {
 		x.buf = runlog.AppendSignal(x.buf[:0], &s)
-		x.output = proto.Output{Code: machine.Message, Aux: proto.AuxRunSignal, Num: t.Number, Val: x.buf}
+		x.output = proto.Output{Code: machine.Message, Aux: proto.AuxRunSignal, Num: t.Number, Key: runlog.AppendArrivals(nil, s), Val: x.buf}
 		c.Ledger.Emit(machine.Who{Session: t.Worker()}, &x.output)
 	} else if wake {
 		x.queue.Wake(&x.out, t)
@@ -382,6 +385,8 @@ func (x *Executor) operateRun(c *Call, t *taskqueue.Task[string]) {
 		x.answer(c, x.queue.Terminate(&x.out, t, string(why)))
 	case proto.RunRetry:
 		x.retryRun(c, t)
+	case proto.RunAcknowledge:
+		x.acknowledge(c, t)
 	case proto.RunNote:
 		x.revive(t)
 		x.handleNote(c, t)

@@ -67,19 +67,19 @@ func (x *Executor) nearestAncestor(id string) *task {
 // mayBeNeeded reports whether isNeeded can ever be true of a task.
 func (x *Executor) mayBeNeeded(t *task) bool {
 	r := x.runOf(t)
-	return x.isChild(t.ID) || r != nil && len(r.Forks()) > 0
+	return x.isChild(t.ID) || r != nil && len(r.Forks()) > 0 || x.isMarked(t) || x.holdsLastingRun(t)
 }
 
 // isNeeded reports whether an ended run must be kept for another: for its parent, which may replay it or undo
-// it, or for a fork, which may undo its children.
+// it, for a fork, which may undo its children, or for an operator.
 func (x *Executor) isNeeded(t *task) bool {
-	return x.anyHolder(t, func(*task) bool { return true })
+	return x.isMarked(t) || x.holdsLastingRun(t) || x.anyHolder(t, func(*task) bool { return true })
 }
 
-// servesUnfinishedRun is isNeeded for runs that have not ended.
+// servesUnfinishedRun is isNeeded for runs that have not ended, or that an operator may still retry.
 func (x *Executor) servesUnfinishedRun(t *task) bool {
 	return x.anyHolder(t, func(holder *task) bool {
-		return holder.State != taskqueue.Ended || x.servesUnfinishedRun(holder)
+		return holder.State != taskqueue.Ended || x.lasts(holder) || x.servesUnfinishedRun(holder)
 	})
 }
 

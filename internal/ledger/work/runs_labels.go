@@ -17,6 +17,9 @@ func (x *Executor) labelsOf(t *task) (labels string) {
 	if r := x.runOf(t); r != nil {
 		labels = r.Labels()
 	}
+	if x.isMarked(t) {
+		labels = runlog.ChangeLabels(labels, runlog.UntakenLabel+"="+runlog.UntakenValue)
+	}
 	if name := t.Schedule(); name != "" {
 		return runlog.ChangeLabels(runlog.ScheduleLabel+"="+name, labels)
 	}
@@ -32,6 +35,9 @@ func (x *Executor) labelNewRun(c *Call, t *task, r *runlog.Run) {
 	inherited := ""
 	if parent := x.nearestAncestor(t.ID); parent != nil {
 		inherited = x.labelsOf(parent)
+		if x.isMarked(parent) {
+			inherited = runlog.ChangeLabels(inherited, runlog.UntakenLabel+"=")
+		}
 	}
 	r.SetLabels(runlog.ChangeLabels(inherited, x.raising.Labels))
 }

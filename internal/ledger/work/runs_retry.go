@@ -31,6 +31,10 @@ func (x *Executor) retryRun(c *Call, t *task) {
 	// renewTask makes is encoded only at the end of the call.
 	x.renewTask(t, r, taskqueue.Renewal[string]{Val: string(inputOfEnded(t, r)), Key: t.Key(), Labels: t.Labels()})
 	r.Retry(slices.Clone(retrial.Journal))
+	if c.Strict {
+		r.DropChoices()
+	}
+	x.unmark(t) // the run may take its signals now
 	x.addNote(c, t, runlog.RetryVerb, []byte(retrial.Reason))
 	x.addChild(t)
 	x.answer(c, nil)

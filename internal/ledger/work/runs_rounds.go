@@ -23,8 +23,12 @@ func (x *Executor) continueRun(t *task, r *runlog.Run, talk *runlog.EntryTalk) {
 // restartRun begins a new run under the ID of one that has ended.
 func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Raise) {
 	failure := describeFailure(t)
-	if id := x.supersede(c, t, r); id != "" {
-		failure = "has not succeeded, and is kept as " + id
+	if t.Outcome != taskqueue.OK {
+		if id := x.supersede(c, t, r); id != "" {
+			failure = "has not succeeded, and is kept as " + id
+		}
+	} else if x.isMarked(t) {
+		failure = "has not taken all its signals, and is kept as " + x.supersede(c, t, r)
 	}
 
 	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
@@ -176,6 +180,9 @@ func (x *Executor) addFirstSignal(c *Call, t *task, r *runlog.Run) {
 
 	m, _ := x.raisedSignal(c)            // raiseOrSignal has checked it
 	s, _, _ := r.Signal(m.Name, m.Value) // a new run has room
+	if c.Strict {
+		r.DateLatestSignal(c.Now)
+	}
 	x.rememberSignal(c, t, r, &m, s.Number)
 }
 

@@ -205,7 +205,7 @@ func (x *Executor) searchArchive(s *Search) {
 // storedLabels returns the bytes that an archived run with these labels certainly has.
 func storedLabels(labels string) (lines [][]byte) {
 	for line := range runlog.EachLabel(labels) {
-		if !strings.HasPrefix(line, runlog.ScheduleLabel+"=") {
+		if !strings.HasPrefix(line, runlog.ScheduleLabel+"=") && !strings.HasPrefix(line, runlog.UntakenLabel+"=") {
 			lines = append(lines, []byte(line))
 		}
 	}

@@ -18,6 +18,9 @@ import (
 //  2. A retry of that copy puts it into the line of its original ID, which is in the table.
 //  3. When no run is open under the ID, the oldest in the line takes the task back, and its copy is forgotten.
 //
+// From proto.LevelStrict on, a run that has succeeded gets such a copy too if a retry takes its ID, or if it is marked: see
+// runs_untaken.go.
+//
 // The keys in the table begin with the number of the task that has the original ID.
 const (
 	keySuperseded = "Zs" // + number + number of the copy: the ID of the copy
@@ -28,9 +31,9 @@ func retrialKey(t *task, round uint64) string {
 	return keyRetrial + table.NumberKey(t.Number) + table.NumberKey(round)
 }
 
-// supersede keeps a copy of an ended run that has not succeeded, and returns the copy's ID. Otherwise it returns "".
+// supersede keeps a copy of an ended run, and returns the copy's ID, or "" if the rules have no such copies yet.
 func (x *Executor) supersede(c *Call, t *task, r *runlog.Run) (id string) {
-	if !c.Checks || t.Outcome == taskqueue.OK {
+	if !c.Checks || t.Outcome == taskqueue.OK && !c.Strict {
 		return ""
 	}
 
@@ -48,10 +51,20 @@ func (x *Executor) supersede(c *Call, t *task, r *runlog.Run) (id string) {
 	x.runs[x.queue.LastNumber()+1] = run
 	x.queue.AddEnded(kept)
 
+	if x.unmark(t) {
+		x.mark(c, kept)
+	}
+
+	// Beyond this time, holdsLastingRun keeps the ID for as long as the copy is there.
+	until := x.keptUntil(kept)
+	if until >= forever {
+		until = x.queue.Now() + runlog.DefaultRetainFailed
+	}
+
 	key := keySuperseded + table.NumberKey(t.Number) + table.NumberKey(kept.Number)
 	x.ensureTable(c).Put(key, id)
-	x.expireAt(x.keptUntil(kept), key)
-	r.KeepUntil(x.keptUntil(kept))
+	x.expireAt(until, key)
+	r.KeepUntil(until)
 	return id
 }
 
@@ -104,6 +117,9 @@ func (x *Executor) beginRetrial(c *Call, t *task, r *runlog.Run) bool {
 	x.renewTask(t, r, laterRound(t, inputOfEnded(old, x.runOf(old)), old.Key()))
 	r.Reinstate(x.runOf(old))
 	r.Retry(journal)
+	if c.Strict {
+		r.DropChoices()
+	}
 	x.setKeys(t, r, sealed.KeysIn(old.Labels())...)
 	return true
 }

@@ -212,6 +212,9 @@ func (x *Executor) extendKey(key string) bool {
 	if strings.HasPrefix(key, keyDebounce) {
 		return x.extendDebounce(key)
 	}
+	if strings.HasPrefix(key, keySuperseded) {
+		return x.extendSuperseded(key)
+	}
 	return strings.HasPrefix(key, keySignalID) && x.extendSignal(key) || strings.HasPrefix(key, keyDeleted) && x.extendDeleted(key)
 }
 

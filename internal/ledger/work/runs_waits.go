@@ -194,6 +194,9 @@ func (x *Executor) finishRun(t *task) {
 		for _, s := range untaken {
 			x.untaken = append(x.untaken, s.Name)
 		}
+		if len(untaken) > 0 && x.strict {
+			x.toMark = append(x.toMark, t)
+		}
 	}
 }
 

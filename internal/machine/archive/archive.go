@@ -57,6 +57,9 @@ const (
 	keyTermBound     = "v"
 )
 
+// Forever is the Until of a record that stays until it is removed.
+const Forever = 1 << 50
+
 // A Record is what an archive keeps under an ID.
 type Record struct {
 	ID   string
@@ -234,6 +237,12 @@ func (a *Archive) Remove(id string) {
 	d.records--
 	a.records--
 	a.table.Put(descriptionKey(number), d.encode())
+
+	// No time would ever drop such a block.
+	if d.records == 0 && d.until >= Forever {
+		a.drop(0, number, nil) // no record is left to reprieve
+		a.index.dropped(len(records))
+	}
 }
 
 func (a *Archive) descriptionOf(number uint64) description {

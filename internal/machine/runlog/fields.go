@@ -27,6 +27,7 @@ type LeaseFields struct {
 	Round         uint64 // see Run.Round
 	FirstRound    uint64 // see Run.FirstRound
 	StatusNumber  uint64 // see Run.SetStatus
+	Arrivals      string // see ReadArrivals
 
 	EarlierRequests Requests // of the rounds before this one
 	KeySum          uint64   // for the idempotency keys of the run's steps; 0: they have none
@@ -95,7 +96,7 @@ func (r *Run) LeaseExtension() (b []byte) {
 	if r.extra != nil && r.extra.epochBase != 0 {
 		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
 	}
-	return r.appendRoundFields(AppendLabelsField(b, r.Labels()))
+	return r.appendArrivalsField(r.appendRoundFields(AppendLabelsField(b, r.Labels())))
 }
 
 // ParseLeaseFields is the inverse of LeaseExtension.
@@ -110,6 +111,7 @@ func ParseLeaseFields(extension []byte) LeaseFields {
 
 		EarlierRequests: requestsField(extension, tagEarlierRequests),
 		KeySum:          binenc.UintField(extension, tagKeySum),
+		Arrivals:        string(arrivalsField(extension)),
 	}
 }
 
@@ -142,7 +144,7 @@ func (r *Run) extension() (b []byte) {
 	if forks != nil {
 		b = binenc.AppendField(b, tagForks, forks)
 	}
-	return r.appendTalk(AppendLabelsField(b, r.Labels()))
+	return r.appendArrivalsField(r.appendTalk(AppendLabelsField(b, r.Labels())))
 }
 
 func (r *Run) restoreExtension(extension []byte) {

@@ -27,6 +27,10 @@ const (
 // ScheduleLabel is the name of the label that the runs of a schedule have. Its value is the schedule's name.
 const ScheduleLabel = "schedule"
 
+// A run has the label UntakenLabel, with the value UntakenValue, while it has ended with signals that it has not taken
+// and that nobody has acknowledged.
+const UntakenLabel, UntakenValue = "distgear:signals", "untaken"
+
 // CheckLabel returns the faults of a label. The value may be empty.
 func CheckLabel(name, value string) error {
 	var faults []error

@@ -21,6 +21,9 @@ type Note struct {
 // AdoptVerb is the Verb of the note that an operator has resumed a parked run.
 const AdoptVerb = "adopt"
 
+// AcknowledgeVerb is the Verb of the note that an operator has seen the signals that a run has ended without.
+const AcknowledgeVerb = "acknowledge"
+
 // AdoptRefused is the Text of such a note if the run was parked again.
 const AdoptRefused = "refused"
 

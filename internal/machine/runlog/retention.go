@@ -17,7 +17,7 @@ const (
 type Retention struct {
 	Kind   string
 	OK     int64 // 0: DefaultRetain
-	Failed int64 // for all other outcomes; 0: DefaultRetainFailed, or OK if that is longer
+	Failed int64 // for all other outcomes; 0: DefaultRetainFailed, or OK if that is longer, but the ledger keeps failures for ever
 }
 
 // For returns how long a run with an outcome is kept, in ms.

@@ -29,6 +29,14 @@ func ParseRetrial(b []byte) (t Retrial, ok bool) {
 	return t, !r.Bad() && ValidJournal(t.Journal)
 }
 
+// DropChoices removes the pending signals that no program has sent. A run that was terminated may still have an operator's
+// decision, which was not meant for its retry.
+func (r *Run) DropChoices() {
+	if r.extra != nil {
+		r.extra.signals = r.Untaken()
+	}
+}
+
 // Retry makes an ended run one that goes on from a journal. It keeps its labels, its notes, and the signals
 // that it has not taken. Its task must hold the input again.
 //

@@ -29,6 +29,7 @@
 //	tickets.go what attempts of actions with limits ask for
 //	retention.go  how long ended runs are kept
 //	outcomes.go   outcomes that nodes deposit in the ledger
+//	arrivals.go   when the ledger accepted each signal
 //	talk.go    status, replies and the callers that wait for them
 //	talk_wire.go  the same in operations
 //	rounds.go  going on with a new journal
@@ -129,6 +130,9 @@ type Signal struct {
 	Number uint64
 	Name   string
 	Value  []byte
+
+	At          int64 // when the ledger accepted it, in ms since 1970; 0: not known
+	AfterCancel bool  // the run had been cancelled by then
 }
 
 func (r *Run) ensureExtra() *runExtra {
@@ -521,8 +525,10 @@ func (r *Run) Restore(b []byte) error {
 	x := binenc.NewReader(slices.Clone(b))
 	flags := x.Flags(allFlags | extended)
 	*r = Run{flags: flags &^ extended, panics: x.Byte()}
+	var extension []byte
 	if flags&extended != 0 {
-		r.restoreExtension(x.Bytes())
+		extension = x.Bytes()
+		r.restoreExtension(extension)
 	}
 	r.sum = x.Fixed64()
 	r.journal = nilIfEmpty(x.Bytes())
@@ -531,6 +537,7 @@ func (r *Run) Restore(b []byte) error {
 		m := r.ensureExtra()
 		m.lastSignal = x.Uvarint()
 		m.signals = readSignals(&x)
+		ReadArrivals(arrivalsField(extension), m.signals)
 		for n := x.Count(1); n > 0; n-- {
 			m.waits = append(m.waits, x.Text())
 		}

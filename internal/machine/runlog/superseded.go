@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A run that has not succeeded is superseded when another one takes its ID. The ledger then keeps it under an ID of its
+// A run that must not be forgotten yet is superseded when another one takes its ID. The ledger then keeps it under an ID of its
 // own, but only at rest: its sealed and large values, the keys of its steps and its children all belong to the original
 // ID. So a retry gives that ID back to it.
 

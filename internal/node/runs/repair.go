@@ -77,7 +77,7 @@ func checkRepair(r *record.Repair) error {
 	resolves := r.Action == record.RepairResolve
 	actions := []record.RepairAction{
 		record.RepairRetry, record.RepairCancel, record.RepairTerminate, record.RepairResolve, record.RepairDelete,
-		record.RepairRollback, record.RepairKeep,
+		record.RepairRollback, record.RepairKeep, record.RepairAcknowledge,
 	}
 	add(!slices.Contains(actions, r.Action), fmt.Sprintf("field Action is not one of %v", actions))
 	faults = append(faults, repair.CheckSelection("run", "Query", !r.Query.IsZero(), r.IDs, r.All))
@@ -180,6 +180,8 @@ func (r *runRepair) repairRun(ctx context.Context, id record.RunID) (*foundRun, 
 		err = r.end(ctx, run)
 	case record.RepairRollback, record.RepairKeep:
 		err = r.chooseEnding(ctx, run)
+	case record.RepairAcknowledge:
+		err = r.acknowledge(ctx, run)
 	case record.RepairDelete: // see deletion
 	}
 	if errors.Is(err, durable.ErrChanged) {

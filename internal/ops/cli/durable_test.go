@@ -54,7 +54,7 @@ func TestParkedRuns(t *testing.T) {
 		do := func(_ context.Context, in string) (string, error) { return in, nil }
 		check := &distgear.Action[string, string]{Name: "check", Do: do}
 		reserve := &distgear.Action[string, string]{Name: "reserve", Do: do, Undo: func(context.Context, distgear.Did[string, string]) error { return nil }}
-		order := &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		order := &distgear.Event[string, string]{Name: "order", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 			p := distgear.Plan{Name: "accept", Rollback: true}
 			var checked []distgear.Dep
 			if isNew {

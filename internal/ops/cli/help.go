@@ -491,6 +491,11 @@ With --watch, the newest comes last, followed by a line whenever a run begins, c
 		short: "Undo the steps of failed runs that are parked, and end them",
 		long:  `A failed run is parked if it leaves a step whose Undo was never called, and its event has not chosen what to do. This command undoes its plans, the last one first and back to a pivot. The run then ends with its error. It selects runs as "runs retry" does, and needs a node that handles the event.`,
 	},
+	"runs acknowledge": {
+		short:   "Confirm that you have seen the signals that runs have ended without",
+		long:    `A run that ends without taking one of its signals has the label distgear:signals=untaken. It is kept, and "distgear doctor" fails, until you acknowledge, retry or delete it. "runs show" lists the signals with their values. The command selects runs as "runs retry" does.`,
+		example: `  distgear runs acknowledge order-17 --reason "refunded by hand"`,
+	},
 	"runs keep": {
 		short: "End failed runs that are parked, and leave their steps done",
 		long:  `Ends the same runs as "runs rollback", but undoes nothing. A run ends with its error, and "runs retry" can resume it later.`,

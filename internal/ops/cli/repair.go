@@ -67,6 +67,10 @@ func (a *app) runsKeepCmd() *cobra.Command {
 	return a.repairCmd("keep [ID...]", record.RepairKeep, &repairRequest{})
 }
 
+func (a *app) runsAcknowledgeCmd() *cobra.Command {
+	return a.repairCmd("acknowledge [ID...]", record.RepairAcknowledge, &repairRequest{})
+}
+
 func (a *app) runsTerminateCmd() *cobra.Command {
 	return a.repairCmd("terminate [ID...] --reason WHY", record.RepairTerminate, &repairRequest{})
 }

@@ -26,7 +26,7 @@ func (a *app) runsCmd() *cobra.Command {
 	}
 	c.AddCommand(a.runsListCmd(), a.runsShowCmd(), a.runsWatchCmd(), a.runsCancelCmd(), a.runsUndoCmd(),
 		a.runsSignalCmd(), a.runsApproveCmd(), a.runsAdoptCmd(), a.runsForkCmd(), a.runsTerminateCmd(), a.runsRetryCmd(), a.runsResolveCmd(), a.runsDeleteCmd(),
-		a.runsRollbackCmd(), a.runsKeepCmd())
+		a.runsRollbackCmd(), a.runsKeepCmd(), a.runsAcknowledgeCmd())
 	return c
 }
 

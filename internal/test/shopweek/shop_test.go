@@ -112,9 +112,9 @@ func newShop(bookURL string, node cluster.NodeName) *shop {
 	s.actions[charge].Retries = 1000
 	s.actions[statement] = s.newStatement(nil)
 
-	s.order = &distgear.Event[order, receipt]{Name: "order", Durable: true, On: s.handleOrder}
+	s.order = &distgear.Event[order, receipt]{Name: "order", Durable: true, KeepEffects: true, On: s.handleOrder}
 	s.payment = &distgear.Event[order, int]{Name: "payment", Durable: true, On: s.handlePayment}
-	s.shipping = &distgear.Event[order, int]{Name: "shipping", Durable: true, On: s.handleShipping}
+	s.shipping = &distgear.Event[order, int]{Name: "shipping", Durable: true, KeepEffects: true, On: s.handleShipping}
 	s.parcel = &distgear.Event[order, int]{Name: "parcel", Durable: true, On: s.handleParcel}
 	s.stocktake = &distgear.Event[string, int]{Name: "stocktake", Durable: true, On: s.handleStocktake}
 	s.visit = &distgear.Event[string, int]{Name: "visit", Durable: true, On: func(_ context.Context, _ *distgear.Run, page string) (int, error) {

@@ -331,7 +331,9 @@ func (c *Client) handleSignal(o *proto.Output) error {
 	// The ledger takes the run from an owner that lacks the key. The next owner parks one with a damaged signal.
 	value, err := c.node.Keys.Open(append([]byte(nil), s.Value...), seal.Signal(r.granted.ID))
 	if err == nil {
-		r.signal(journal.Signal{Number: s.Number, Name: s.Name, Value: value})
+		dated := []runlog.Signal{{Number: s.Number, Name: s.Name, Value: value}}
+		runlog.ReadArrivals(o.Key, dated)
+		r.signal(journal.Signal(dated[0]))
 	}
 	return err
 }

@@ -16,6 +16,12 @@ func (c *Client) InspectRun(id string) (runlog.View, error) {
 	return v, err
 }
 
+// Acknowledge records that an operator has seen the signals that an ended run has not taken. It returns ErrChanged if that
+// is not necessary any more.
+func (c *Client) Acknowledge(ctx context.Context, id, why string) error {
+	return c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunAcknowledge, Val: []byte(why)})
+}
+
 // ResumeWithChoice resumes a parked run, of which v is a view, with journal.RollbackSignal or journal.KeepSignal. verb
 // and why make the operator's note. ResumeWithChoice waits for the effect as OperateAndWait does.
 func (c *Client) ResumeWithChoice(ctx context.Context, id string, v *runlog.View, choice, verb, why string) error {

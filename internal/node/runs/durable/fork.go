@@ -55,7 +55,7 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	}
 
 	raising := f.Raising
-	raising.Labels = runlog.ChangeLabels(v.Labels, f.Labels)
+	raising.Labels = runlog.ChangeLabels(runlog.ChangeLabels(v.Labels, runlog.UntakenLabel+"="), f.Labels)
 	if n := runlog.CountLabels(raising.Labels); n > runlog.MaxLabels && n > runlog.CountLabels(v.Labels) {
 		return fmt.Errorf("%w: option Label: the fork of %s would have %d labels, and %d are allowed", fault.ErrInvalid, f.Of, n, runlog.MaxLabels)
 	}

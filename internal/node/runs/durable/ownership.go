@@ -183,9 +183,7 @@ func (c *Client) handleLease(o *proto.Output) error {
 		Journal: r, Epoch: uint64(grant.Epoch), Units: l.Units, Cancelled: l.Cancelled, Adopt: l.Adopt, Unwind: l.Unwind, Started: c.localTime(journal.StartTime(l.Units)),
 		OnBegun: r.inbox.open, RunNumber: grant.Number,
 	}}
-	for _, s := range l.Signals {
-		r.granted.Signals = append(r.granted.Signals, journal.Signal(s))
-	}
+	r.granted.Flush = func(then func(error)) { r.append(journal.Entry{}, then) } // its answer follows the earlier signals
 
 	held := c.node.Hold() // before the run is in leases: Drain checks both
 	c.mu.Lock()
@@ -196,6 +194,10 @@ func (c *Client) handleLease(o *proto.Output) error {
 		r.granted.Labels = c.nextLease.Labels
 		r.granted.Round, r.granted.FirstRound = c.nextLease.Round, c.nextLease.FirstRound
 		r.granted.StatusNumber = c.nextLease.StatusNumber
+		runlog.ReadArrivals([]byte(c.nextLease.Arrivals), l.Signals)
+	}
+	for _, s := range l.Signals {
+		r.granted.Signals = append(r.granted.Signals, journal.Signal(s))
 	}
 	c.nextLease = leaseFields{}
 	old := c.leases[grant.Number]

@@ -99,6 +99,10 @@ type Lease struct {
 	// Labels are those of the run, as package runlog encodes them.
 	Labels string
 
+	// Flush, if not nil, calls then when the signals that the ledger has accepted so far are delivered. It records
+	// nothing, and is otherwise like Journal.Append.
+	Flush func(then func(err error))
+
 	// OnBegun, if not nil, is called once the run can be cancelled and can take signals.
 	OnBegun func()
 
@@ -115,7 +119,13 @@ type Signal struct {
 	Number uint64 // unique within the run
 	Name   string
 	Value  []byte
+
+	At          int64 // when the ledger accepted it, in ms since 1970; 0: not known
+	AfterCancel bool  // the run had been cancelled by then
 }
+
+// ArrivedAfter reports whether the ledger is known to have accepted the signal after a time.
+func (s *Signal) ArrivedAfter(t time.Time) bool { return s.At != 0 && time.UnixMilli(s.At).After(t) }
 
 // HasContinued reports whether the run has had an earlier round, whose work the journal does not show.
 func (l *Lease) HasContinued() bool { return l.Round > l.FirstRound }
