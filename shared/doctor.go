@@ -124,6 +124,7 @@ func Doctor(ctx context.Context, n *distgear.Node) (Health, error) {
 			return h, err
 		}
 		h.checkOutboxes(ctx, n)
+		h.checkQueues(ctx, n)
 		h.checkPauses(ctx, n)
 	}
 

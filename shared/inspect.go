@@ -95,6 +95,8 @@ type QueueInfo struct {
 	Capacity int    `json:"capacity,omitempty"` // 0 if the queue is unbounded
 	Takers   int    `json:"takers"`             // number of callers that wait for an item
 	Putters  int    `json:"putters"`            // number of callers that wait for free capacity
+	Claimed  int    `json:"claimed,omitempty"`  // number of items that are claimed or on their way to a taker; not part of Length
+	Rejected int    `json:"rejected,omitempty"` // number of items in Length that a running node has failed to decode
 }
 
 // A SessionInfo describes a node's session with the ledger as the hub knows it.

@@ -88,7 +88,7 @@ func aloneSizes(n *distgear.Node) map[sizeKey]QueueInfo {
 		switch x := v.(type) {
 		case interface{ Size() objects.Size }:
 			s := x.Size()
-			sizes[sizeKey{s.Kind.String(), s.Name}] = QueueInfo{Length: s.Length, Takers: s.Takers, Putters: s.Putters}
+			sizes[sizeKey{s.Kind.String(), s.Name}] = QueueInfo{Length: s.Length, Claimed: s.Claimed, Takers: s.Takers, Putters: s.Putters}
 		case *objects.Lock:
 			holding, queued, parked := x.Counts()
 			sizes[sizeKey{proto.KindLock.String(), x.Name}] = QueueInfo{Length: holding, Takers: queued + parked}

@@ -255,7 +255,7 @@ func TestMap_TTL(t *testing.T) {
 		seen := changes(t, b.WatchAll(ctx))
 		noError(t, a.Store(ctx, "short", 1, shared.TTL(80*time.Millisecond)))
 		noError(t, a.Store(ctx, "stays", 1, shared.TTL(time.Millisecond/2)))
-		noError(t, a.Store(ctx, "stays", 2)) // no TTL any more, if it was in time
+		noError(t, a.Store(ctx, "stays", 2, shared.NoTTL{}))
 		noError(t, a.Store(ctx, "long", 2, shared.TTL(math.MaxInt64)))
 		if _, _, err := b.Load(ctx, "short"); err != nil { // and keep it
 			t.Fatal(err)

@@ -17,29 +17,36 @@ import (
 //
 // # Failures
 //
-// An item is given to one taker, once. If the taker dies or loses its session with the item,
-// the item is lost. A node that has died counts as alive until its session has ended, after
-// 9 s by default. Until then, each of its takers that were waiting may still be given an item,
-// which is lost. A node that leaves loses no item: each taker gets its item, or
-// distgear.ErrLeft.
+// Claim is for work that must not be lost: the queue keeps the item until the consumer has
+// confirmed it, and hands it out again if the consumer dies.
 //
-// ErrSessionLost from a method that takes means that the items that it took, if any, are lost.
-// From a method that puts, it means that the item may be in the queue or not. Items that a node
-// has put stay in the queue when the node is lost.
+// Take, Poll, TakeN and Drain return an item to one caller, once, so it is gone if that caller
+// dies. The queue keeps the item until the taker's node has received and decoded it. If a node
+// dies while its takers wait, the items that they are sent return to the front of the queue when
+// its session ends, after 9 s by default. Other takers get later items meanwhile. When a node
+// leaves, each taker gets its item, or distgear.ErrLeft.
+//
+// ErrSessionLost from a method that takes means that its items are in the queue, unless the
+// session ended just as the node confirmed them. From a method that puts, it means that the item
+// may be in the queue or not. Items that a node has put stay in the queue when the node is lost.
 //
 // When the context of a method ends, the method asks the hub for the outcome. Usually nothing
 // was put or taken. If the operation had just succeeded, the method returns its result as if
 // the context had not ended. If the hub does not respond within a tenth of a second (up to a
 // second if its latency is high), the error wraps the cause of the context and
 // distgear.ErrUnknown: the item may be in the queue or not, and an item that was taken goes
-// back to the end of the queue. Offer, Poll, Peek, Len and Drain do not ask the hub. They
+// back to the front of the queue. Offer, Poll, Peek, Len and Drain do not ask the hub. They
 // return immediately, with the outcome unknown; items that Poll or Drain took go back likewise.
 //
 // # Items
 //
 // An item may have 700 KiB when it is encoded. A larger one is refused with ErrInvalid. A
-// process that is alone passes items as they are and does not measure them. An item that cannot
-// be decoded into T is lost, and its taker gets ErrInvalid.
+// process that is alone passes items as they are and does not measure them.
+//
+// If an item cannot be decoded into T, its taker gets ErrInvalid, and the item stays in the queue
+// for other nodes. Later takes and claims of this node pass over it, and it does not count against
+// the capacity. Doctor reports such items. Beyond 1,000 of them or 32 MiB, the node's takes keep
+// failing at the next one, as Peek and transactions always do. PurgeQueue discards items of any type.
 type Queue[T any] struct{ impl *objects.Queue[T] }
 
 // MaxItems is the maximum capacity of a queue, and the maximum number of items in a queue
@@ -104,7 +111,7 @@ func (q *Queue[T]) Poll(ctx context.Context) (T, bool, error) { return q.impl.Ta
 // for more than one item. One call returns about 1 MiB of items, even if there are more.
 //
 // TakeN may return items together with an error. ErrInvalid means that other items could not
-// be decoded, and ErrSessionLost that more were taken and are lost.
+// be decoded, and are still in the queue.
 func (q *Queue[T]) TakeN(ctx context.Context, most int) ([]T, error) {
 	if most <= 0 {
 		return nil, fmt.Errorf("%w: take %d items", ErrInvalid, most)
@@ -133,7 +140,7 @@ func (q *Queue[T]) Drain(ctx context.Context) ([]T, error) {
 // Peek returns the first item without removing it, and reports whether there is one.
 func (q *Queue[T]) Peek(ctx context.Context) (T, bool, error) { return q.impl.Peek(ctx) }
 
-// Len returns the number of items, without those that wait to be put.
+// Len returns the number of items, without those that are claimed or wait to be put.
 func (q *Queue[T]) Len(ctx context.Context) (int, error) { return q.impl.Len(ctx) }
 
 // Transfer moves the first item to the end of another queue and returns it. This is one
@@ -142,7 +149,7 @@ func (q *Queue[T]) Len(ctx context.Context) (int, error) { return q.impl.Len(ctx
 //
 // Transfer waits while this queue is empty or the other one is full. Callers that wait to take
 // from this queue, or to put into the other one, are served first. Of several waiting calls of
-// Transfer any may be the next.
+// Transfer any may be the next. An item that cannot be decoded is moved too, and Transfer returns ErrInvalid.
 func (q *Queue[T]) Transfer(ctx context.Context, to *Queue[T]) (T, error) {
 	if to == nil || to.impl.Core.Node != q.impl.Core.Node {
 		var zero T

@@ -66,7 +66,11 @@ func (s *Space[T]) findOne(ctx context.Context, what string, mode tuples.Mode, w
 		ok = err == nil
 		return err
 	})
-	return v, ok, err
+	if err != nil {
+		var none T
+		return none, false, err
+	}
+	return v, ok, nil
 }
 
 func (s *Space[T]) checkCount(n int) error {

@@ -35,10 +35,10 @@
 //
 // # Failures
 //
-// An entry that was taken is lost if its taker dies, or loses its session before the response arrives. A
-// node that has died counts as alive until its session has ended, after 9 s by default; until then its
-// waiting takers may still be given entries. Claims and transactions lose nothing. Neither does a node that
-// leaves: each taker gets its entry, or distgear.ErrLeft.
+// An entry that was taken is gone if its taker dies, or gets shared.ErrSessionLost instead of the response.
+// Claims and transactions lose nothing. Neither does a node that dies while its takers wait: the entries that
+// they are sent return when its session ends, after 9 s by default. When a node leaves, each taker gets its
+// entry, or distgear.ErrLeft.
 //
 // When the context of a method that takes or claims ends, the method asks the hub for the outcome. If
 // it had just succeeded, it returns its result. If the hub does not respond in time, the error wraps

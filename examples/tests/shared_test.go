@@ -93,6 +93,39 @@ func TestCountRequest(t *testing.T) {
 	})
 }
 
+//nolint:errcheck // a deferred Release has nothing to report
+func sendNext(ctx context.Context, mails *shared.Queue[string], send func(to string) error) error {
+	claim, err := mails.Claim(ctx) // waits for an item
+	if err != nil {
+		return err
+	}
+	defer claim.Release(ctx) // returns the item, unless it was confirmed
+
+	if err := send(claim.Value); err != nil {
+		return err
+	}
+	return claim.Confirm(ctx)
+}
+
+func TestSendNext(t *testing.T) {
+	ctx, n := t.Context(), geartest.Alone(t, geartest.Nodes{}).Here()
+	mails := shared.NewQueue[string](n, "mails", 0)
+	if _, err := mails.PutAll(ctx, "ann", "bob"); err != nil {
+		t.Fatal(err)
+	}
+
+	var tried []string
+	for _, result := range []error{errors.New("the server is down"), nil, nil} {
+		send := func(to string) error { tried = append(tried, to); return result }
+		if err := sendNext(ctx, mails, send); !errors.Is(err, result) {
+			t.Errorf("got %v, want %v", err, result)
+		}
+	}
+	if !slices.Equal(tried, []string{"ann", "ann", "bob"}) {
+		t.Errorf("tried %v", tried)
+	}
+}
+
 // recordPayment stores a payment once, however often it has to try.
 func recordPayment(ctx context.Context, payments *shared.Map[string, int], id string, cents int) error {
 	for {

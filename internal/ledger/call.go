@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -51,8 +50,8 @@ func (o *Object) Do(ctx context.Context, op proto.Op, retry bool) (Answer, error
 // the last one.
 //
 // With retry, into may get outputs of a second session after some of the first.
-// After an error that is the cause of ctx, into may still be called. But items
-// that a queue delivers then are put back at its end.
+// After an error that is the cause of ctx, into may still be called, unless
+// it is a Returner.
 func (o *Object) DoInto(ctx context.Context, op proto.Op, into Collector, retry bool) error {
 	_, err := o.do(ctx, op, doMode(retry), into)
 	return err
@@ -71,8 +70,6 @@ func (o *Object) Wait(ctx context.Context, op proto.Op) (Answer, error) {
 
 // WaitInto is Wait for an operation with several outputs. It returns when into
 // has the last one, and into is not called after that.
-//
-// If a queue delivers items after ErrNoAnswer, they are put back at its end.
 func (o *Object) WaitInto(ctx context.Context, op proto.Op, into Collector) error {
 	_, err := o.do(ctx, op, cancellable, into)
 	return err
@@ -92,10 +89,17 @@ func (o *Object) DoInSession(ctx context.Context, of machine.Session, op proto.O
 	return err
 }
 
-// A Returner is a Collector for an operation that takes something. If the only output comes after
-// ErrNoAnswer, Return is called instead of Collect. It returns the operations that give it back.
+// Confirm is DoInSession for an operation that confirms what was taken. It is sent even if ctx has ended or
+// the node leaves. When ctx ends, Confirm waits for the hub as Wait does, and may return ErrNoAnswer.
+func (o *Object) Confirm(ctx context.Context, of machine.Session, op proto.Op, into Collector) error {
+	_, err := o.doIn(ctx, of, op, confirming, into, nil)
+	return err
+}
+
+// A Returner is a Collector for an operation that takes something. For outputs that come when the caller has
+// stopped waiting, Return is called instead of Collect. It returns the operations that give back what was taken.
 type Returner interface {
-	Return(o *proto.Output) []proto.Op
+	Return(o *proto.Output) (ops []proto.Op, done bool)
 }
 
 // callMode says what happens to an operation when its session is lost or its
@@ -107,6 +111,7 @@ const (
 	repeatable                  // it is sent again in the next session; a context ends only the wait
 	cancellable                 // it is abandoned when its context ends
 	returning                   // like once, but it gives something back: see alwaysAccepted
+	confirming                  // like returning, but its answer is awaited for a moment after its context has ended
 )
 
 func doMode(retry bool) callMode {
@@ -180,7 +185,7 @@ func (o *Object) doIn(ctx context.Context, of machine.Session, op proto.Op, mode
 // exchange is one attempt of doIn, for an operation that has its handle.
 func (o *Object) exchange(ctx context.Context, of machine.Session, op proto.Op, mode callMode, into Collector, diskFull <-chan struct{}) (Answer, error) {
 	w := o.c.newCall()
-	w.o, w.verb, w.into, w.of = o, op.Verb, into, of
+	w.o, w.into, w.of = o, into, of
 	w.mode, w.movesItems, w.transferTo = mode, movesItems(&op, mode), 0
 	if op.Verb == proto.VerbQueueTransfer {
 		w.transferTo = op.A
@@ -203,7 +208,7 @@ func (o *Object) exchange(ctx context.Context, of machine.Session, op proto.Op, 
 		}
 		<-w.done
 	case <-ctx.Done():
-		if mode != cancellable && (op.ReadOnly() || op.Verb == proto.VerbOpen || !o.c.leaving.Load()) {
+		if mode != cancellable && mode != confirming && (op.ReadOnly() || op.Verb == proto.VerbOpen || !o.c.leaving.Load()) {
 			if !w.takesItems() || w.giveUp() {
 				return Answer{}, context.Cause(ctx) // w may still get outputs, so it is not recycled
 			}
@@ -300,7 +305,6 @@ func (c *Client) AnswerTimeout() <-chan time.Time {
 // call waits for the outputs of an operation.
 type call struct {
 	o    *Object
-	verb proto.Verb
 	of   machine.Session
 	into Collector     // nil: the only output becomes answer
 	done chan struct{} // 1: the goroutine that waits may be gone
@@ -370,18 +374,21 @@ func (w *call) giveUp() bool {
 
 // returnItems puts items back that a queue or a tuple space delivers to a wait that was given up.
 func (w *call) returnItems(o *proto.Output) (done bool) {
-	if r, ok := w.into.(Returner); ok {
-		for _, op := range r.Return(o) {
-			_, _ = w.o.Start(w.of, itemReturn{}, op) // as below
-		}
+	r, ok := w.into.(Returner)
+	if !ok {
 		return true
 	}
-	if w.verb != proto.VerbQueueTake && w.verb != proto.VerbQueueDrain || o.Code != machine.OK {
-		return true
+
+	ops, done := r.Return(o)
+	for _, op := range ops {
+		w.o.Return(w.of, op)
 	}
-	put := proto.Op{Verb: proto.VerbQueuePut, Handle: w.o.handle, Val: bytes.Clone(o.Val)}
-	_, _ = w.o.c.startFor(w.o, w.of, itemReturn{}, []proto.Op{put}) // an error means that the session is lost, and the item with it
-	return o.Aux == 0
+	return done
+}
+
+// Return sends an operation that gives back what was taken. It does not wait, but Settle does.
+func (o *Object) Return(of machine.Session, op proto.Op) {
+	_, _ = o.Start(of, itemReturn{}, op) // an error means that the session is lost, and its claims have ended
 }
 
 // itemReturn is the Receiver of items that are put back.

@@ -41,8 +41,8 @@ func (w *call) Abandon(req uint64) (proto.Op, bool) {
 // Abandon implements Awaited. An item that goes back waits for room as long as it can.
 func (itemReturn) Abandon(uint64) (proto.Op, bool) { return proto.Op{}, false }
 
-// BeginTake makes Settle wait for EndTake. It is for a taker that may still call GiveBack after it
-// has its answer.
+// BeginTake makes Settle wait for EndTake. It is for a taker that may still call GiveBack or Confirm
+// after it has its answer.
 func (c *Client) BeginTake() { c.takers.Add(1) }
 
 // EndTake ends what BeginTake began.
@@ -135,7 +135,7 @@ func (c *Client) unanswered() (takes int, quiet bool) {
 
 // movesItems reports whether items are lost if the session ends before op is answered.
 func movesItems(op *proto.Op, mode callMode) bool {
-	return op.Verb == proto.VerbQueueTake || op.Verb == proto.VerbQueueDrain || op.Verb == proto.VerbSpaceFind && op.A != 0 || mode == returning
+	return op.Verb == proto.VerbQueueTake || op.Verb == proto.VerbQueueDrain || op.Verb == proto.VerbSpaceFind && op.A != 0 || mode == returning || mode == confirming
 }
 
 // LetExpire is Close without a word to the hub. As after a kill, the hub frees what the session holds

@@ -87,7 +87,7 @@ func alwaysAccepted(r Receiver) bool {
 	case nil, *requestEnd, *handleClose, itemReturn:
 		return true
 	case *call:
-		return r.mode == returning
+		return r.mode == returning || r.mode == confirming
 	}
 	return false
 }

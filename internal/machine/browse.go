@@ -28,11 +28,12 @@ const maxBrowsedGaps = 1 << 20
 // cursor is the number of items to skip.
 func (q *Queue[T]) Browse(cursor uint64, visit func(key string, position uint64, v T) bool) (next uint64) {
 	more := true
-	for i := cursor; i < uint64(q.items.Len()); i++ {
+	for i := cursor; i < uint64(q.Length()); i++ {
 		if !more {
 			return i
 		}
-		more = visit("", i+1, *q.items.At(int(i)))
+		v, _ := q.At(int(i))
+		more = visit("", i+1, v)
 	}
 	return 0
 }

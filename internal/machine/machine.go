@@ -33,6 +33,7 @@
 //	map_expiry.go  times to live
 //	map_watch.go   watchers, and the sessions that cache an entry
 //	map_thaw.go    restoring a map from parts
+//	queue_claims.go items that a queue keeps until their taker confirms them
 //	queue_steps.go what transactions do to a queue
 //	ring.go        a ring buffer
 package machine

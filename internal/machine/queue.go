@@ -24,13 +24,14 @@ const (
 //	q.Take(&out, other, 10, true)                      // up to 10 items; waits for the first
 //
 // Invariants:
-//   - Items leave in the order in which they entered.
-//   - Waiting takers are served in order, and so are putters; no request overtakes a waiter.
-//   - An item is put once and handed to one taker: its removal and the answer are one operation.
+//   - Items leave in the order in which they entered, except that a Claim passes over rejected ones.
+//   - Waiting takers are served in order, and so are putters. No waiting taker accepts an item of the queue.
+//   - An item is in the queue or in one claim, until Take or Confirm removes it.
+//   - Claimed and rejected items take none of the capacity, so a queue may exceed it when they return.
 //   - Each request is answered exactly once, with one effect per item, unless its session ends.
 //
-// Delivery is at most once: an item is lost if its taker dies. When a session ends, the items that
-// it has put remain, and those that it was waiting to put are dropped.
+// When a session ends, the items that it has claimed return (queue_claims.go), those that it has put
+// remain, and those that it was waiting to put are dropped.
 //
 // The first Put sets the capacity, and Resize changes it. An empty queue forgets it, so that an idle
 // queue can be dropped; conflicting capacities are therefore detected only while there are items.
@@ -38,9 +39,10 @@ const (
 // The queue retains items without copying; the caller must not modify them.
 type Queue[T any] struct {
 	capacity     int  // 0: unbounded
-	capacitySet  bool // capacity is in force: the queue has items
+	capacitySet  bool // capacity is in force: the queue has items or claims
+	held         heldItems[T]
 	items        queueItems[T]
-	takers       Ring[Who]       // only while the queue is empty
+	takers       Ring[taker]     // only while items is empty
 	putters      Ring[putter[T]] // only while the queue is full
 	transfersOut []Who           // Transfers that wait for an item; only while empty
 	transfersIn  []Who           // Transfers that wait for space; only while full
@@ -85,26 +87,35 @@ func (q *Queue[T]) Put(out *Out[T], who Who, v T, bound Bound, wait bool) {
 // A taker that had to wait receives one item. The items of waiting putters enter after the answer,
 // so no answer has more items than the queue had.
 func (q *Queue[T]) Take(out *Out[T], who Who, limit int, wait bool) {
+	q.take(out, taker{who: who}, limit, wait)
+}
+
+func (q *Queue[T]) take(out *Out[T], t taker, limit int, wait bool) {
+	available := q.Length()
+	if t.claims {
+		available = q.AvailableFor(t.who.Session)
+	}
+
 	switch {
 	case limit <= 0:
-		out.Emit(who, Invalid, uint64(q.items.Len()))
-	case q.items.Len() > 0:
-		n := min(limit, q.items.Len())
+		out.Emit(t.who, Invalid, uint64(q.Length()))
+	case available > 0:
+		n := min(limit, available)
 		for i := range n {
-			out.Add(Effect[T]{To: who, Code: OK, Num: uint64(n), Aux: uint64(n - 1 - i), Val: q.pop()})
+			q.handNext(out, t, n, n-1-i)
 		}
 		q.serveWaiters(out)
 	case wait:
-		q.takers.Push(who)
+		q.takers.Push(t)
 	default:
-		q.refuse(out, who, Empty)
+		q.refuse(out, t.who, Empty)
 	}
 }
 
 // Drain is like Take without waiting, but takes all items if limit is not positive.
 func (q *Queue[T]) Drain(out *Out[T], who Who, limit int) {
 	if limit <= 0 {
-		limit = max(q.items.Len(), 1)
+		limit = max(q.Length(), 1)
 	}
 	q.Take(out, who, limit, false)
 }
@@ -114,16 +125,17 @@ func (q *Queue[T]) Drain(out *Out[T], who Who, limit int) {
 //   - OK: Val is the item, which stays. Num is the length.
 //   - Refused with Aux Empty: there is none. Num is 0.
 func (q *Queue[T]) Peek(out *Out[T], who Who) {
-	if q.items.Len() == 0 {
+	v, ok := q.At(0)
+	if !ok {
 		q.refuse(out, who, Empty)
 		return
 	}
-	out.Add(Effect[T]{To: who, Code: OK, Num: uint64(q.items.Len()), Val: *q.items.At(0)})
+	out.Add(Effect[T]{To: who, Code: OK, Num: uint64(q.Length()), Val: v})
 }
 
 // Len answers OK with the length in Num and the capacity in force in Aux (0: none).
 func (q *Queue[T]) Len(out *Out[T], who Who) {
-	out.Add(Effect[T]{To: who, Code: OK, Num: uint64(q.items.Len()), Aux: uint64(q.capacity)})
+	out.Add(Effect[T]{To: who, Code: OK, Num: uint64(q.Length()), Aux: uint64(q.capacity)})
 }
 
 // Transfer atomically moves the first item of one queue to the end of another, or of the same one.
@@ -142,14 +154,13 @@ func (q *Queue[T]) Len(out *Out[T], who Who) {
 func Transfer[T any](out *Out[T], from, to *Queue[T], who Who, bound Bound, wait bool) {
 	switch {
 	case !to.checkBound(out, who, bound):
-	case from.items.Len() == 0 && wait:
+	case from.Length() == 0 && wait:
 		from.transfersOut = append(from.transfersOut, who)
-	case from.items.Len() == 0:
+	case from.Length() == 0:
 		from.refuse(out, who, Empty)
 	case from == to: // the item frees its own space
 		v := from.pop()
-		from.items.Push(v)
-		out.Add(Effect[T]{To: who, Code: OK, Num: uint64(to.items.Len()), Val: v})
+		to.pushAndAnswer(out, Effect[T]{To: who, Code: OK, Val: v}, v, bound)
 	case !to.hasSpace(bound) && wait && bound.Capacity > 0:
 		to.transfersIn = append(to.transfersIn, who)
 	case !to.hasSpace(bound):
@@ -182,16 +193,17 @@ func (q *Queue[T]) Abandon(out *Out[T], who Who) {
 }
 
 // Expire removes the waiters of a session that has ended, with the items that they were waiting to
-// put. It has no effects, because it frees neither space nor items.
-func (q *Queue[T]) Expire(_ *Out[T], s Session) {
+// put. The items that it has claimed return, and answers to waiting takers follow.
+func (q *Queue[T]) Expire(out *Out[T], s Session) {
 	q.removeWaiters(func(w Who) bool { return w.Session == s })
+	q.expireClaims(out, s)
 }
 
 // Destroy sends Gone to the waiting takers, putters and Transfers, in that order, and empties the
 // queue.
 func (q *Queue[T]) Destroy(out *Out[T]) {
 	for i := range q.takers.Len() {
-		out.Emit(*q.takers.At(i), Gone, 0)
+		out.Emit(q.takers.At(i).who, Gone, 0)
 	}
 	for i := range q.putters.Len() {
 		out.Emit(q.putters.At(i).who, Gone, 0)
@@ -208,13 +220,17 @@ func (q *Queue[T]) Destroy(out *Out[T]) {
 	*q = q.emptied()
 }
 
-// Idle reports whether there is no item and nobody waits.
+// Idle reports whether there is no item and no claim, and nobody waits.
 func (q *Queue[T]) Idle() bool {
-	return q.items.Len()+q.takers.Len()+q.putters.Len()+len(q.transfersOut)+len(q.transfersIn) == 0
+	return q.Length()+q.held.claimed+q.takers.Len()+q.putters.Len()+len(q.transfersOut)+len(q.transfersIn) == 0
 }
 
-// Length returns the number of items, excluding those of waiting putters.
-func (q *Queue[T]) Length() int { return q.items.Len() }
+// Length returns the number of items, excluding claimed ones and those of waiting putters.
+func (q *Queue[T]) Length() int { return len(q.held.returned) + q.items.Len() }
+
+// occupancy returns the number of items that count against the capacity. If rejected items did, they
+// could fill the queue, and its putters and takers would wait for each other.
+func (q *Queue[T]) occupancy() int { return q.Length() - q.held.rejected }
 
 // Capacity returns the capacity in force, or 0 if there is none.
 func (q *Queue[T]) Capacity() int { return q.capacity }
@@ -239,7 +255,7 @@ func (q *Queue[T]) hasSpace(bound Bound) bool {
 	if limit == 0 {
 		limit = bound.Limit
 	}
-	return limit == 0 || q.items.Len() < limit
+	return limit == 0 || q.occupancy() < limit
 }
 
 // pushAndAnswer adds v, appends the answer e and serves the waiters. The answer's Num is the length
@@ -251,7 +267,7 @@ func (q *Queue[T]) pushAndAnswer(out *Out[T], e Effect[T], v T, bound Bound) {
 	answer := len(out.Effects)
 	out.Add(e)
 	q.serveWaiters(out)
-	out.Effects[answer].Num = uint64(q.items.Len())
+	out.Effects[answer].Num = uint64(q.Length())
 }
 
 // serveWaiters hands items to takers and admits putters, in order, while it can. It then wakes the
@@ -259,26 +275,29 @@ func (q *Queue[T]) pushAndAnswer(out *Out[T], e Effect[T], v T, bound Bound) {
 func (q *Queue[T]) serveWaiters(out *Out[T]) {
 	for {
 		if q.items.Len() > 0 && q.takers.Len() > 0 {
-			out.Add(Effect[T]{To: q.takers.Pop(), Code: OK, Num: 1, Val: q.pop()})
+			q.handNext(out, q.takers.Pop(), 1, 0)
 			continue
 		}
 
-		if q.putters.Len() == 0 || q.items.Len() >= q.capacity {
+		if q.putters.Len() == 0 || q.occupancy() >= q.capacity {
 			break
 		}
 		w := q.putters.Pop()
 		q.items.Push(w.v)
-		out.Emit(w.who, OK, uint64(q.items.Len()))
+		out.Emit(w.who, OK, uint64(q.Length()))
 	}
 
-	if q.items.Len() > 0 {
+	if q.Length() > 0 {
 		q.transfersOut = wakeAll(out, q.transfersOut)
 	}
-	if q.items.Len() < q.capacity || q.capacity == 0 {
+	if q.occupancy() < q.capacity || q.capacity == 0 {
 		q.transfersIn = wakeAll(out, q.transfersIn)
 	}
 
-	if q.items.Len() == 0 { // then nobody waits to put
+	if q.held.claimed+len(q.held.returned) == 0 {
+		q.held.lastPlace = 0
+	}
+	if q.Length()+q.held.claimed == 0 { // then nobody waits to put
 		q.capacity, q.capacitySet = 0, false
 	}
 }
@@ -291,13 +310,13 @@ func wakeAll[T any](out *Out[T], ws []Who) []Who {
 }
 
 func (q *Queue[T]) refuse(out *Out[T], who Who, why uint64) {
-	out.Add(Effect[T]{To: who, Code: Refused, Num: uint64(q.items.Len()), Aux: why})
+	out.Add(Effect[T]{To: who, Code: Refused, Num: uint64(q.Length()), Aux: why})
 }
 
 // removeWaiters removes the waiters that match, and reports whether there were any.
 func (q *Queue[T]) removeWaiters(match func(Who) bool) bool {
 	before := q.takers.Len() + q.putters.Len() + len(q.transfersOut) + len(q.transfersIn)
-	q.takers.Filter(func(w *Who) bool { return !match(*w) })
+	q.takers.Filter(func(w *taker) bool { return !match(w.who) })
 	q.putters.Filter(func(w *putter[T]) bool { return !match(w.who) })
 	q.transfersOut = slices.DeleteFunc(q.transfersOut, match)
 	q.transfersIn = slices.DeleteFunc(q.transfersIn, match)

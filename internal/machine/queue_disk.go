@@ -58,7 +58,7 @@ func (q *Queue[T]) emptied() Queue[T] { return Queue[T]{items: queueItems[T]{cod
 
 // Usage returns where the items are.
 func (q *Queue[T]) Usage() Usage {
-	u := Usage{InMemory: q.items.memoryBytes}
+	u := Usage{InMemory: q.items.memoryBytes + q.held.bytes}
 	if d := q.items.disk; d != nil {
 		u.OnDisk, u.DiskReads = d.bytes, d.table.Reads()
 	}
@@ -66,14 +66,16 @@ func (q *Queue[T]) Usage() Usage {
 }
 
 // Footprint returns about how many bytes of memory the items take.
-func (q *Queue[T]) Footprint() int64 { return q.items.residentBytes() + q.items.cachedBytes() }
+func (q *Queue[T]) Footprint() int64 {
+	return q.items.residentBytes() + q.items.cachedBytes() + q.held.footprint()
+}
 
 // Evictable returns about how many bytes of memory Evict can free.
 func (q *Queue[T]) Evictable() int64 {
 	if q.items.residentBytes() < minBlockBytes {
 		return q.items.cachedBytes()
 	}
-	return q.Footprint()
+	return q.items.residentBytes() + q.items.cachedBytes()
 }
 
 // Evict frees some memory, and reports whether there was any to free. It moves a block of items to a table of pool,

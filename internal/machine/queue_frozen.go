@@ -26,12 +26,12 @@ type FrozenQueue[T any] struct {
 
 // The first byte of a part of a queue.
 const (
-	queuePartHead = iota // the capacity and the waiters
+	queuePartHead = iota // the capacity, the waiters and the held items
 	queuePartItems
 )
 
 // Freeze starts encoding the queue. It writes the first part, in time proportional to the number of
-// waiters; Next writes the others. A queue can have only one open FrozenQueue.
+// waiters and held items; Next writes the others. A queue can have only one open FrozenQueue.
 func (q *Queue[T]) Freeze(sink Sink, appendItem func([]byte, T) []byte) *FrozenQueue[T] {
 	f := &FrozenQueue[T]{sink: sink, appendItem: appendItem, source: q, items: &q.items, remaining: q.items.Len()}
 	q.frozen = f
@@ -97,8 +97,8 @@ func (f *FrozenQueue[T]) takeOverItems() {
 	}
 }
 
-// pop removes and returns the first item.
-func (q *Queue[T]) pop() T {
+// popStored removes and returns the first of q.items.
+func (q *Queue[T]) popStored() T {
 	q.frozen.saveFirst()
 	q.popped++
 	return q.items.Pop()
@@ -133,6 +133,6 @@ func (q *Queue[T]) Thawed() error {
 	if !q.valid() {
 		return ErrMalformed
 	}
-	q.capacitySet = q.items.Len() > 0
+	q.capacitySet = q.Length()+q.held.claimed > 0
 	return nil
 }

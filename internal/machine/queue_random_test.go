@@ -284,7 +284,7 @@ func TestQueue_Q02_RandomHistories(t *testing.T) {
 			}
 			for j, x := range qs {
 				m := w.q[j]
-				if !slices.Equal(all(&x.items.memory), m.items) || !slices.Equal(all(&x.takers), m.take) || !slices.Equal(all(&x.putters), m.put) ||
+				if !slices.Equal(all(&x.items.memory), m.items) || !slices.EqualFunc(all(&x.takers), m.take, func(t taker, w Who) bool { return t == taker{who: w} }) || !slices.Equal(all(&x.putters), m.put) ||
 					!slices.Equal(x.transfersOut, m.item) || !slices.Equal(x.transfersIn, m.space) || x.Idle() != m.idle() || len(m.items) > 0 && x.Capacity() != m.bound {
 					t.Fatalf("seed %d step %d, %s: queue %d is %+v, want %+v", seed, step, did, j, x, m)
 				}

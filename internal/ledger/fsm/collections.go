@@ -154,13 +154,15 @@ func (x *queue) apply(c *call) {
 	case proto.VerbQueuePut:
 		x.Put(&c.valueEffects, who, c.value(), x.bound, o.B == 0)
 	case proto.VerbQueueTake:
-		x.takePage(&c.valueEffects, who, int(min(o.A, maxItems)), o.B == 0)
+		x.take(c, int(min(o.A, maxItems)), o.B == 0)
 	case proto.VerbQueueDrain:
 		most := int(min(o.A, maxItems))
 		if most == 0 {
 			most = maxItems
 		}
-		x.takePage(&c.valueEffects, who, most, false)
+		x.take(c, most, false)
+	case proto.VerbQueueConfirm, proto.VerbQueueRelease, proto.VerbQueuePutBack:
+		x.endClaim(c)
 	case proto.VerbQueuePeek:
 		x.Peek(&c.valueEffects, who)
 	case proto.VerbQueueLen:
@@ -190,30 +192,6 @@ func (x *queue) apply(c *call) {
 		c.wakeTransactions(to)
 	default:
 		c.invalid()
-	}
-}
-
-// takePage is Take, limited to about pageSize bytes.
-func (x *queue) takePage(out *machine.Out[Value], who machine.Who, most int, wait bool) {
-	if most <= pageStep || x.Length() <= pageStep {
-		x.Take(out, who, most, wait)
-		return
-	}
-
-	var mine []int // indexes of the effects that answer this request
-	size := 0
-	for left := min(most, x.Length()); left > 0 && size < pageSize; { // not the items that waiting putters add meanwhile
-		n, step := len(out.Effects), min(left, pageStep)
-		x.Take(out, who, step, false)
-		for i := n; i < n+step; i++ {
-			mine = append(mine, i)
-			size += len(out.Effects[i].Val.S)
-		}
-		left -= step
-	}
-
-	for i, at := range mine {
-		out.Effects[at].Num, out.Effects[at].Aux = uint64(len(mine)), uint64(len(mine)-1-i)
 	}
 }
 

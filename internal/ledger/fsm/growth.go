@@ -55,6 +55,8 @@ func (c *call) growthOf(o *object, op *proto.Op) growth {
 		return o.stateMachine.(*sharedMap).growthOf(op)
 	case proto.VerbQueueExchange:
 		return o.stateMachine.(*queue).growthOfExchange(op)
+	case proto.VerbQueueConfirm:
+		return growth{consumes: true}
 	case proto.VerbSpaceReplace, proto.VerbSpaceRemove, proto.VerbSpaceConfirm:
 		return o.stateMachine.(*tupleSpace).growthOf(op)
 	case proto.VerbTaskSubmit:
@@ -85,10 +87,13 @@ func (c *call) growthOf(o *object, op *proto.Op) growth {
 	case proto.VerbClose, proto.VerbDestroy, proto.VerbAbandon,
 		proto.VerbSemaphoreRelease, proto.VerbBarrierTrip, proto.VerbBarrierReset, proto.VerbElectionResign,
 		proto.VerbMapClear, proto.VerbMapUnwatch, proto.VerbMapDrop, proto.VerbTopicUnsubscribe,
-		proto.VerbQueueTake, proto.VerbQueueDrain, proto.VerbQueueTransfer,
+		proto.VerbQueueTake, proto.VerbQueueDrain, proto.VerbQueueTransfer, proto.VerbQueueRelease, proto.VerbSpaceReceived,
 		proto.VerbSpaceFind, proto.VerbSpaceCancel, proto.VerbSpaceRenew, proto.VerbSpaceRelease, proto.VerbSpaceExtend, proto.VerbSpaceUnreserve,
 		proto.VerbExecutorConfigure, proto.VerbExecutorPause, proto.VerbScheduleRemove, proto.VerbScheduleNext,
 		proto.VerbProgramDrop, proto.VerbProgramHandOver:
+
+	// This returns an item that the ledger had accepted before.
+	case proto.VerbQueuePutBack:
 
 	// What these add stands for a goroutine of a node, and ends with its session. So do the verbs of locks.
 	case proto.VerbSemaphoreAcquire, proto.VerbBarrierAwait, proto.VerbLatchWait, proto.VerbWaitGroupWait,

@@ -166,7 +166,8 @@ func (s *State) PageInSlices(q proto.Query, pause func() bool) (p proto.Page, ok
 func queueState(o *object) proto.QueueState {
 	x := &o.stateMachine.(*queue).Queue
 	t, w := x.Waiting()
-	return proto.QueueState{Name: o.name, Length: x.Length(), Capacity: int(min(o.param, maxItems)), Takers: t, Putters: w}
+	claimed, rejected := x.Held()
+	return proto.QueueState{Name: o.name, Length: x.Length(), Capacity: int(min(o.param, maxItems)), Takers: t, Putters: w, Claimed: claimed, Rejected: rejected}
 }
 
 // pageValues describes the object q.ID and, if it is a proto.Browser, lists its values.

@@ -147,6 +147,13 @@ func (c *call) checkStep(d *draft, st *step, numSteps int) proto.Verdict {
 		return unless(st.obj.stateMachine.(*sharedMap).Entries()+numSteps <= machine.MaxMapEntries, proto.NoRoom)
 	case proto.VerbQueueExchange:
 		return checkExchange(d, st)
+	case proto.VerbQueueConfirm:
+		if !c.rules.Strict || len(o.Val) > 0 || o.B != 0 {
+			return proto.Malformed
+		}
+		session, _ := binary.Uvarint(o.Key) // a later session of the node may have a claim with the same number
+		claim := machine.Who{Session: machine.Session(session), Req: o.A}
+		return unless(!st.byName && claim.Session == c.ses.id && st.obj.stateMachine.(*queue).Holds(claim) && d.touch(st.obj, o.A), proto.NotHeld)
 	}
 
 	if x, ok := st.obj.stateMachine.(*tupleSpace); ok {

@@ -42,6 +42,12 @@ func (x *tupleSpace) apply(c *call) {
 	case proto.VerbSpaceExtend:
 		lease, _ := binary.Uvarint(o.Val)
 		x.Extend(out, who, version, int64(lease), c.now)
+	case proto.VerbSpaceReceived:
+		if !c.rules.Strict {
+			c.invalid()
+			return
+		}
+		x.Received(out, who, o.Val)
 	case proto.VerbSpaceUnreserve:
 		x.Unreserve(out, who.Session, o.A)
 	default:
@@ -68,6 +74,9 @@ func (x *tupleSpace) applyQuery(c *call) {
 	case valid && c.op.Verb == proto.VerbSpaceWatch:
 		x.Watch(&c.recordEffects, c.who(), q.Pattern)
 	case valid && (c.op.A != 0 || q.Mode == tuples.Read || q.Mode == tuples.Count): // A decides whether it may bypass the log
+		if q.Mode == tuples.Take && c.takeIsConfirmed() {
+			q.Mode = tuples.Receive
+		}
 		x.Find(&c.recordEffects, c.who(), &q, c.op.B == 0, c.now)
 	default:
 		c.invalid()
@@ -79,7 +88,7 @@ func (s *State) readsLeniently() bool { return s.rules.Sweeps || s.cfg.Deliver !
 
 // parseQuery parses a query as this ledger understands it, and reports whether it is valid.
 func (s *State) parseQuery(q *tuples.Query, encoded []byte) bool {
-	valid := q.Parse(encoded)
+	valid := q.Parse(encoded) && q.Mode != tuples.Receive // only applyQuery sets that mode
 	if s.readsLeniently() {
 		q.SetLenient()
 	}

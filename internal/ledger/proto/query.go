@@ -162,6 +162,8 @@ type QueueState struct {
 	Capacity int    `json:"capacity,omitempty"` // zero: none
 	Takers   int    `json:"takers,omitempty"`   // requests that wait for an item
 	Putters  int    `json:"putters,omitempty"`  // requests that wait for room
+	Claimed  int    `json:"claimed,omitempty"`  // items that takers have not confirmed yet
+	Rejected int    `json:"rejected,omitempty"` // items of Length that a node cannot decode
 }
 
 // SessionState describes a session.

@@ -4,7 +4,7 @@ package proto
 // each verb is answered.
 const (
 	VerbSpaceWrite     Verb = Verb(KindSpace)<<4 + iota // Val: records
-	VerbSpaceFind                                       // Val: a query; A: 1 unless it only reads or counts; B: 1 fails instead of waiting
+	VerbSpaceFind                                       // Val: a query; A: 1 unless it only reads or counts; B: 1 fails instead of waiting; Key: TakeConfirmed makes a take a tuples.Receive
 	VerbSpaceRemove                                     // A: the ID; B: the revision expected; 0: any
 	VerbSpaceCancel                                     // A: the ID
 	VerbSpaceReplace                                    // A, B: as for VerbSpaceRemove; Val: the new data
@@ -15,6 +15,7 @@ const (
 	VerbSpaceWatch                                      // Val: a query; reports each change until VerbAbandon
 	VerbSpaceUnreserve                                  // A: the number of the transaction
 	IfSpaceAnswers                                      // Val: a query; A: the number of its matches; Key: their versions
+	VerbSpaceReceived                                   // from LevelStrict on; Val: the versions of the entries of a tuples.Receive
 )
 
 // SpaceState describes a tuple space.

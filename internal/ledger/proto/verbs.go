@@ -78,8 +78,8 @@ const (
 // The verbs of a queue. Its parameter is its capacity; 0: it has none.
 const (
 	VerbQueuePut   Verb = Verb(KindQueue)<<4 + iota // Val; B: 1 fails instead of waiting
-	VerbQueueTake                                   // A: the most items wanted; B: 1 fails instead of waiting; an answer of 1 MiB ends earlier
-	VerbQueueDrain                                  // A: the most items wanted; 0: all; an answer of 1 MiB ends earlier
+	VerbQueueTake                                   // A: the most items wanted; B: 1 fails instead of waiting; an answer of 1 MiB ends earlier; Key: see TakeConfirmed
+	VerbQueueDrain                                  // A: the most items wanted; 0: all; an answer of 1 MiB ends earlier; Key: see TakeConfirmed
 	VerbQueuePeek
 	VerbQueueLen
 	VerbQueueTransfer // A: the handle of the destination queue; B: 1 fails instead of waiting
@@ -87,7 +87,21 @@ const (
 	VerbQueueExchange // only in a transaction, once for each queue; A: how many items are removed; Val: those to be added, each with its length
 	IfQueueLen        // the length is at least A, and at most B; with a Val, from LevelDeploys on: there is no room for that many items (a uvarint)
 	IfQueueItem       // A: a position; Key: the SHA-256 of the item there
+
+	// From LevelStrict on:
+	VerbQueueConfirm // A: the request of the claim; Val: the positions of the items that are rejected, as uvarints; B: 1 asks for a preview; Key, in a transaction: the claim's session, as a uvarint
+	VerbQueueRelease // A: the request of the claim
+	VerbQueuePutBack // Val
 )
+
+// TakeConfirmed begins the Key of a take whose sender confirms the items. From LevelStrict on, such a take is a
+// claim, and is answered Granted. Below that level the Key is ignored, so a node need not know the level.
+//
+// A second round trip for each item would halve the speed of a consumer. So the answer to a VerbQueueConfirm may
+// have a preview in Val: the item that is next for the session, if it is small. The node decodes it, and
+// appends its SHA-256 to the Key of its next take. If the item is still next, the hub removes it, and answers Done
+// with another preview.
+const TakeConfirmed = "c"
 
 // The verbs of a topic.
 const (
@@ -131,6 +145,7 @@ var verbNames = map[Verb]string{
 	VerbMapWatch: "watch", VerbMapUnwatch: "unwatch", VerbMapDrop: "drop", VerbMapTimeLeft: "time left",
 
 	VerbQueuePut: "put", VerbQueueTake: "take", VerbQueueDrain: "drain", VerbQueuePeek: "peek", VerbQueueLen: "length", VerbQueueTransfer: "transfer",
+	VerbQueueConfirm: "confirm", VerbQueueRelease: "release", VerbQueuePutBack: "put back",
 	VerbTopicPublish: "publish", VerbTopicSubscribe: "subscribe", VerbTopicUnsubscribe: "unsubscribe",
 	VerbElectionCampaign: "campaign", VerbElectionResign: "resign", VerbElectionObserve: "observe",
 
@@ -145,7 +160,7 @@ var verbNames = map[Verb]string{
 
 	VerbSpaceWrite: "write", VerbSpaceFind: "find", VerbSpaceRemove: "remove", VerbSpaceCancel: "cancel", VerbSpaceReplace: "replace",
 	VerbSpaceRenew: "renew", VerbSpaceConfirm: "confirm", VerbSpaceRelease: "release", VerbSpaceExtend: "extend", VerbSpaceWatch: "watch",
-	VerbSpaceUnreserve: "unreserve", VerbTransact: "commit", VerbAwaitChange: "wait",
+	VerbSpaceUnreserve: "unreserve", VerbSpaceReceived: "confirm", VerbTransact: "commit", VerbAwaitChange: "wait",
 }
 
 // String returns the verb for people, with the kind of object that it is for.

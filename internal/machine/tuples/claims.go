@@ -2,8 +2,10 @@ package tuples
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -14,6 +16,12 @@ type claim struct {
 	session machine.Session
 	end     int64 // ms; 0: with the session
 }
+
+// onItsWay is the end of a claim that stands for a take until its taker has received the entry. To all others
+// the entry is gone.
+const onItsWay = math.MaxInt64
+
+func (c *claim) hasLease() bool { return c.end != 0 && c.end != onItsWay }
 
 func (c *claim) endItem() item { return item{major: uint64(c.end), id: c.entry.id} }
 
@@ -31,14 +39,14 @@ func (s *Space) addClaim(c *claim) {
 		s.claims = map[uint64]*claim{}
 	}
 	s.claims[c.entry.id] = c
-	if c.end != 0 {
+	if c.hasLease() {
 		s.claimEnds.add(c.endItem())
 	}
 }
 
 func (s *Space) removeClaim(c *claim) {
 	delete(s.claims, c.entry.id)
-	if c.end != 0 {
+	if c.hasLease() {
 		s.claimEnds.remove(c.endItem())
 	}
 }
@@ -87,6 +95,17 @@ func (s *Space) Confirm(out *Out, who machine.Who, v Version, now int64) {
 		s.removeClaim(c)
 		s.notify(out, Taken, c.entry, nil, now)
 	}
+}
+
+// Received removes the entries that a query of the mode Receive was granted, given as a list of versions, and
+// answers OK. Watchers were notified at the grant.
+func (s *Space) Received(out *Out, who machine.Who, versions []byte) {
+	for r := binenc.NewReader(versions); len(r.Rest()) > 0; {
+		if v := (Version{ID: r.Uvarint(), Revision: r.Uvarint()}); s.Holds(who.Session, v) {
+			s.removeClaim(s.claims[v.ID])
+		}
+	}
+	out.Emit(who, machine.OK, 0)
 }
 
 // Release gives a claimed entry back. It answers like Confirm.

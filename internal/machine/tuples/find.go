@@ -15,10 +15,18 @@ const Truncated = 1
 //
 //   - OK, now or later: Num is the number of matches, and Val has their records unless they were
 //     only counted. The revision of a claimed entry is the token of its claim. Aux may be Truncated.
+//   - Granted, later, instead of OK for the mode Receive.
 //   - Refused with Aux machine.Empty: there are fewer than q.Min matches, and the caller does not wait.
 //   - Invalid with Aux Truncated: q.Min matches do not fit into an answer. Nothing is changed.
 func (s *Space) Find(out *Out, who machine.Who, q *Query, wait bool, now int64) {
+	// A session that has just asked is alive. One that waits may have died unnoticed.
+	mode := q.Mode
+	if mode == Receive {
+		q.Mode = Take
+	}
 	missing := s.answer(out, who, q, nil, now)
+	q.Mode = mode
+
 	switch {
 	case missing == 0:
 	case wait && who.Req != 0 && q.Mode != Reserve && q.Mode != Count:
@@ -57,6 +65,10 @@ func (s *Space) answer(out *Out, who machine.Who, q *Query, among *index, now in
 		switch q.Mode {
 		case Take:
 			s.unlink(e)
+		case Receive:
+			s.unlink(e)
+			s.addClaim(&claim{entry: e.successor(e.revision), session: who.Session, end: onItsWay})
+			answer.Code = machine.Granted
 		case Claim:
 			found[i] = s.claim(e, who.Session, endOf(q.Lease, now))
 		case Reserve:
@@ -69,7 +81,7 @@ func (s *Space) answer(out *Out, who machine.Who, q *Query, among *index, now in
 
 	for _, e := range found {
 		switch q.Mode {
-		case Take:
+		case Take, Receive:
 			s.notify(out, Taken, e, nil, now)
 		case Claim:
 			s.notify(out, Claimed, e, nil, now)

@@ -223,7 +223,7 @@ func (s *Space) Cancel(out *Out, who machine.Who, id uint64, now int64) {
 	switch c := s.claims[id]; {
 	case e != nil:
 		s.unlink(e)
-	case c != nil:
+	case c != nil && c.end != onItsWay:
 		e = c.entry
 		s.removeClaim(c)
 	default:
@@ -279,7 +279,7 @@ func (s *Space) Renew(out *Out, who machine.Who, id uint64, ttl, now int64) {
 		if isReserved {
 			s.reserved[id] = r
 		}
-	case c != nil:
+	case c != nil && c.end != onItsWay:
 		c.entry = renewed(c.entry)
 	default:
 		out.Emit(who, machine.Refused, 0)

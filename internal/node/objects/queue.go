@@ -78,7 +78,7 @@ func (q *Queue[T]) Destroy(ctx context.Context) error {
 func (q *Queue[T]) Size() Size {
 	s := Size{Kind: q.Core.Kind, Name: q.Core.Name}
 	if q.alone != nil {
-		s.Length, s.Takers, s.Putters = q.alone.size()
+		s.Length, s.Claimed, s.Takers, s.Putters = q.alone.size()
 	}
 	return s
 }
@@ -135,7 +135,16 @@ func (q *Queue[T]) Take(ctx context.Context, wait bool) (v T, ok bool, err error
 	case q.alone != nil:
 		return q.alone.take(ctx, wait)
 	}
-	return q.decodeFound(q.Core.take(ctx, wait))
+
+	var last T // a preview that was outdated is decoded before the item
+	ok, err = q.Core.take(ctx, takeOp(proto.VerbQueueTake, 1, wait), wait, true, func(item []byte) (err error) {
+		last, err = q.decode(item)
+		return err
+	})
+	if !ok {
+		return v, false, err
+	}
+	return last, true, nil
 }
 
 // Peek returns the first item.
@@ -149,13 +158,10 @@ func (q *Queue[T]) Peek(ctx context.Context) (v T, ok bool, err error) {
 		}
 		return v, ok, err
 	}
-	return q.decodeFound(q.Core.askItem(ctx, "peek", proto.Op{Verb: proto.VerbQueuePeek}, false))
-}
 
-// decodeFound decodes the result of QueueCore.askItem.
-func (q *Queue[T]) decodeFound(item []byte, found bool, askErr error) (v T, ok bool, err error) {
-	if !found {
-		return v, false, askErr
+	item, ok, err := q.Core.peek(ctx)
+	if !ok {
+		return v, false, err
 	}
 	v, err = q.decode(item)
 	return v, err == nil, err
@@ -190,17 +196,16 @@ func (q *Queue[T]) TakeSome(ctx context.Context, verb proto.Verb, limit int, wai
 		return q.alone.takeSome(ctx, limit, wait)
 	}
 
-	data, ends, err := q.Core.takeSome(ctx, verb, limit, wait)
-	items := make([]T, 0, len(ends))
-	start := 0
-	for _, end := range ends {
-		v, decodeErr := q.decode(data[start:end:end])
-		start = end
-		if decodeErr != nil {
-			err = errors.Join(err, decodeErr)
-			continue
+	var items []T
+	taken, err := q.Core.take(ctx, takeOp(verb, limit, wait), wait, false, func(item []byte) error {
+		v, err := q.decode(item)
+		if err == nil {
+			items = append(items, v)
 		}
-		items = append(items, v)
+		return err
+	})
+	if !taken {
+		return nil, err
 	}
 	return items, err
 }
@@ -219,5 +224,8 @@ func (q *Queue[T]) Transfer(ctx context.Context, to *Queue[T]) (v T, err error) 
 	if err != nil {
 		return v, err
 	}
-	return q.decode(item)
+	if v, err = q.decode(item); err != nil {
+		err = fmt.Errorf("%w; it was moved to queue %q", err, to.Core.Name)
+	}
+	return v, err
 }

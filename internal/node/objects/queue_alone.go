@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/ledger"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/net/fault"
 )
@@ -86,7 +87,7 @@ func (a *aloneQueue[T]) notify(e *machine.Effect[T]) {
 	}
 }
 
-// head returns a number that changes whenever the first item leaves. The caller holds mu.
+// head returns a number that changes whenever the first item does. The caller holds mu.
 func (a *aloneQueue[T]) head() uint64 { return a.dropped + a.machine.Popped() }
 
 // wakeTransactions signals the waiting transactions whose reads do not hold any more. The caller holds mu.
@@ -226,6 +227,52 @@ func (a *aloneQueue[T]) takeSome(ctx context.Context, limit int, wait bool) ([]T
 	return items, nil
 }
 
+// claim is Queue.Claim.
+func (a *aloneQueue[T]) claim(ctx context.Context, wait bool) (item T, c *QueueClaim, err error) {
+	if err := a.lock(ctx, "claim"); err != nil {
+		return item, nil, err
+	}
+
+	who := a.newRequest()
+	a.machine.Claim(&a.out, who, 1, wait)
+	code, item := a.readAnswer(who)
+	if code == 0 {
+		if item, _, err = a.wait(ctx, who, "claim"); err != nil {
+			return item, nil, err
+		}
+		a.mu.Lock()
+	}
+	defer a.mu.Unlock()
+
+	if code == machine.Refused {
+		return item, nil, nil
+	}
+	return item, &QueueClaim{Attempts: max(a.machine.Attempts(who), 1), who: who}, nil // 0 if the queue was just destroyed
+}
+
+// endClaim is Queue.EndClaim.
+func (a *aloneQueue[T]) endClaim(claim machine.Who, verb proto.Verb) (held bool, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	switch {
+	case a.closed:
+		return false, fault.ErrLeft
+	case verb == proto.VerbQueueRelease:
+		held = a.machine.Release(&a.out, claim)
+	default:
+		held = a.machine.Confirm(&a.out, claim, nil)
+	}
+	a.readAnswer(machine.Who{})
+	return held, nil
+}
+
+func (a *aloneQueue[T]) holds(claim machine.Who) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.machine.Holds(claim)
+}
+
 func (a *aloneQueue[T]) peek(ctx context.Context) (item T, ok bool, err error) {
 	if err := a.lock(ctx, "peek"); err != nil {
 		return item, false, err
@@ -246,11 +293,12 @@ func (a *aloneQueue[T]) len(ctx context.Context) (int, error) {
 	return a.machine.Length(), nil
 }
 
-func (a *aloneQueue[T]) size() (length, takers, putters int) {
+func (a *aloneQueue[T]) size() (length, claimed, takers, putters int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	takers, putters = a.machine.Waiting()
-	return a.machine.Length(), takers, putters
+	claimed, _ = a.machine.Held()
+	return a.machine.Length(), claimed, takers, putters
 }
 
 // lockBoth locks a and b, which may be the same queue.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -16,7 +16,8 @@ import (
 // once. It performs the operations of a cluster, on encoded items.
 type QueueCore struct {
 	*Base
-	bound machine.Bound
+	bound   machine.Bound
+	preview atomic.Pointer[[]byte] // the item that was next after the latest take; see proto.TakeConfirmed
 }
 
 // newQueueCore returns the core of a queue. typeFault is the result of codec.Of.EncodeFault for its items.
@@ -27,7 +28,7 @@ func newQueueCore(b *Base, bound machine.Bound, typeFault error) *QueueCore {
 	if b.Err == nil {
 		b.Err = b.checkFault(typeFault, "the items")
 	}
-	return &QueueCore{b, bound}
+	return &QueueCore{Base: b, bound: bound}
 }
 
 // put adds an encoded item at the end. If there is no room, it waits or returns false.
@@ -76,26 +77,12 @@ func (t *itemTaker) Collect(_ machine.Session, o *proto.Output) (done bool) {
 	return true
 }
 
-// take removes the first item and returns it. If there is none, it waits or returns false.
-func (q *QueueCore) take(ctx context.Context, wait bool) (item []byte, ok bool, err error) {
-	op := proto.Op{Verb: proto.VerbQueueTake, A: 1}
-	if !wait {
-		op.B = 1
-	}
-	return q.askItem(ctx, "take", op, wait)
-}
-
-// askItem sends an operation that is answered with an item, or with Refused if there is none.
-func (q *QueueCore) askItem(ctx context.Context, what string, op proto.Op, wait bool) (item []byte, ok bool, err error) {
+// peek returns the first item, and reports whether there is one.
+func (q *QueueCore) peek(ctx context.Context) (item []byte, ok bool, err error) {
 	t := &itemTaker{}
-	if wait {
-		err = q.object().WaitInto(ctx, op, t)
-	} else {
-		readsOnly := op.Verb == proto.VerbQueuePeek
-		err = q.object().DoInto(ctx, op, t, readsOnly)
-	}
+	err = q.object().DoInto(ctx, proto.Op{Verb: proto.VerbQueuePeek}, t, true)
 	if err != nil {
-		return nil, false, q.userError(what, err)
+		return nil, false, q.userError("peek", err)
 	}
 
 	switch t.code {
@@ -104,56 +91,12 @@ func (q *QueueCore) askItem(ctx context.Context, what string, op proto.Op, wait 
 	case machine.Refused:
 		return nil, false, nil
 	}
-	return nil, false, fmt.Errorf("%w: %s of queue %q", ErrInvalid, what, q.Name)
+	return nil, false, q.invalidError("peek")
 }
 
 func (q *QueueCore) len(ctx context.Context) (int, error) {
 	a, err := q.Do(ctx, "len", proto.Op{Verb: proto.VerbQueueLen}, true)
 	return int(a.Num), err
-}
-
-// An itemsTaker collects an answer with several items.
-type itemsTaker struct {
-	mu   sync.Mutex // outputs may still come when the context has ended
-	code machine.Code
-	data []byte
-	ends []int // of each item in data
-}
-
-// Collect implements ledger.Collector.
-func (t *itemsTaker) Collect(_ machine.Session, o *proto.Output) (done bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	t.code = o.Code
-	if o.Code != machine.OK {
-		return true
-	}
-	t.data = append(t.data, o.Val...)
-	t.ends = append(t.ends, len(t.data))
-	isLast := o.Aux == 0
-	return isLast
-}
-
-// takeSome is Queue.TakeSome. It returns the items one after the other in data, and where each ends.
-func (q *QueueCore) takeSome(ctx context.Context, verb proto.Verb, limit int, wait bool) (data []byte, ends []int, err error) {
-	t := &itemsTaker{}
-	op := proto.Op{Verb: verb, A: uint64(limit)}
-	if wait {
-		err = q.object().WaitInto(ctx, op, t)
-	} else {
-		err = q.object().DoInto(ctx, op, t, false)
-	}
-	if err != nil {
-		err = q.userError("take", err)
-	}
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err == nil && t.code != machine.OK && t.code != machine.Refused {
-		return nil, nil, fmt.Errorf("%w: take of queue %q", ErrInvalid, q.Name)
-	}
-	return t.data, t.ends, err // a later output only appends to them
 }
 
 // transfer is Queue.Transfer.

@@ -48,7 +48,7 @@ func (q *QueueCore) Discard(ctx context.Context, limit int) (int, error) {
 	return int(items.Load()), nil
 }
 
-// itemCounter counts the items in the answer to a take. Unlike itemsTaker it never puts them back.
+// itemCounter counts the items in the answer to a take. Unlike a delivery it never puts them back.
 type itemCounter struct{ atomic.Int64 }
 
 // Collect implements ledger.Collector.

@@ -8,5 +8,6 @@ type Size struct {
 	Kind            proto.Kind
 	Name            string
 	Length          int
+	Claimed         int // of a queue
 	Takers, Putters int // number of callers that wait; of a queue
 }

@@ -49,20 +49,40 @@ type spaceCall struct {
 	mode    tuples.Mode // of a query
 	sent    []byte
 	scratch []byte
+	session machine.Session // in which it was answered
+}
+
+// Collect implements ledger.Collector.
+func (c *spaceCall) Collect(of machine.Session, o *proto.Output) (done bool) {
+	c.session = of
+	return c.stepAnswer.Collect(of, o)
 }
 
 // Return implements ledger.Returner.
-func (c *spaceCall) Return(o *proto.Output) (ops []proto.Op) {
+func (c *spaceCall) Return(o *proto.Output) (ops []proto.Op, done bool) {
 	switch {
-	case o.Code != machine.OK || len(o.Val) == 0:
-	case c.mode == tuples.Take:
+	case o.Code == machine.OK && c.mode == tuples.Take && len(o.Val) > 0:
 		ops = append(ops, proto.Op{Verb: proto.VerbSpaceWrite, Val: bytes.Clone(o.Val)})
-	case c.mode == tuples.Claim:
+	case o.Code == machine.OK && c.mode == tuples.Claim, o.Code == machine.Granted:
 		for _, r := range parseRecords(o.Val) {
 			ops = append(ops, proto.Op{Verb: proto.VerbSpaceRelease, A: r.ID, B: r.Revision})
 		}
 	}
-	return ops
+	return ops, true
+}
+
+// A receipt collects the answer to the VerbSpaceReceived for a list of records.
+type receipt struct{ records []byte }
+
+// Collect implements ledger.Collector.
+func (receipt) Collect(machine.Session, *proto.Output) (done bool) { return true }
+
+// Return implements ledger.Returner.
+func (r receipt) Return(o *proto.Output) (ops []proto.Op, done bool) {
+	if o.Code == machine.OK {
+		ops = append(ops, proto.Op{Verb: proto.VerbSpaceWrite, Val: r.records})
+	}
+	return ops, true
 }
 
 // parseRecords returns the records of a list, which they point into.
@@ -167,6 +187,7 @@ func (s *Space) Find(ctx context.Context, what string, q *tuples.Query, wait boo
 		c.op.A = 1
 	}
 	if c.op.A == 1 && !s.Node.Ledger.Alone() {
+		c.op.Key = []byte(proto.TakeConfirmed)
 		s.Node.Ledger.BeginTake()
 		defer s.Node.Ledger.EndTake()
 	}
@@ -195,7 +216,24 @@ func (s *Space) Find(ctx context.Context, what string, q *tuples.Query, wait boo
 			return Found{}, errors.Join(err, s.giveBack(ctx, c))
 		}
 	}
-	return Found{int(c.num), c.code == machine.OK && c.aux == tuples.Truncated}, nil
+
+	if c.code == machine.Granted {
+		if err := s.confirmReceipt(ctx, what, c); err != nil {
+			return Found{}, err
+		}
+	}
+	return Found{int(c.num), c.code != machine.Refused && c.aux == tuples.Truncated}, nil
+}
+
+// confirmReceipt has the hub delete the entries that it has granted to a waiting take.
+func (s *Space) confirmReceipt(ctx context.Context, what string, c *spaceCall) error {
+	op := proto.Op{Verb: proto.VerbSpaceReceived}
+	for _, r := range parseRecords(c.val) {
+		op.Val = tuples.AppendVersion(op.Val, r.Version)
+	}
+
+	// The records are copied because c is reused, and a late answer needs them.
+	return withCause(ctx, s.userError(what, s.object().Confirm(ctx, c.session, op, receipt{bytes.Clone(c.val)})))
 }
 
 // await sends the query of c, and waits for its matches.
@@ -224,7 +262,8 @@ func (s *Space) giveBack(ctx context.Context, c *spaceCall) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
 
-	for _, op := range c.Return(&proto.Output{Code: c.code, Val: c.val}) {
+	ops, _ := c.Return(&proto.Output{Code: c.code, Val: c.val})
+	for _, op := range ops {
 		if err := s.object().GiveBack(ctx, op); err != nil {
 			return fmt.Errorf("%w: whether it is back in the space: %w", fault.ErrUnknown, s.userError("return", err))
 		}
@@ -260,8 +299,4 @@ func (s *Space) ChangeClaim(ctx context.Context, what string, verb proto.Verb, c
 		return claimLostError(s.Base)
 	}
 	return err
-}
-
-func claimLostError(b *Base) error {
-	return fmt.Errorf("%w: the claim on an entry of space %q was confirmed or released before, or its lease or its session has ended", ErrNotHeld, b.Name)
 }

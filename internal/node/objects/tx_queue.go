@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -21,9 +22,10 @@ type queuePart[T any] struct {
 	seen           []txItem[T] // the first items of the queue
 	taken          int         // how many of them are removed
 	puts           []txItem[T]
-	minLen, maxLen int    // of the queue, as far as the transaction relies on it
-	awaitsRoom     bool   // the hub has refused the commit, because the queue is full
-	head           uint64 // aloneQueue.head when the first item was seen
+	confirmed      []machine.Who // claims
+	minLen, maxLen int           // of the queue, as far as the transaction relies on it
+	awaitsRoom     bool          // the hub has refused the commit, because the queue is full
+	head           uint64        // aloneQueue.head when the first item was seen
 }
 
 type txItem[T any] struct {
@@ -107,6 +109,18 @@ func (q *Queue[T]) FirstIn(tx *Tx, remove bool) (v T, ok bool, err error) {
 	return v, true, nil
 }
 
+// ConfirmIn confirms a claim in a transaction.
+func (q *Queue[T]) ConfirmIn(tx *Tx, c *QueueClaim) {
+	p := q.txPart(tx)
+	switch {
+	case p == nil:
+	case slices.Contains(p.confirmed, c.who), q.alone != nil && !q.alone.holds(c.who):
+		_ = tx.Fail(claimLostError(q.Core.Base))
+	default:
+		p.confirmed, tx.changes = append(p.confirmed, c.who), true
+	}
+}
+
 // LenIn returns the number of items in a transaction.
 func (q *Queue[T]) LenIn(tx *Tx) (int, error) {
 	p := q.txPart(tx)
@@ -170,6 +184,9 @@ func (p *queuePart[T]) addConditions(s *steps, _ bool) {
 }
 
 func (p *queuePart[T]) addChanges(s *steps) {
+	for _, claim := range p.confirmed {
+		s.add(p, proto.Op{Verb: proto.VerbQueueConfirm, A: claim.Req, Key: binary.AppendUvarint(nil, uint64(claim.Session))}, nil)
+	}
 	if p.taken+len(p.puts) == 0 {
 		return
 	}
@@ -210,6 +227,11 @@ func (p *queuePart[T]) conflict() *Conflict {
 	if length := local.machine.Length(); length < p.minLen || length > p.maxLen || len(p.seen) > 0 && local.head() != p.head {
 		return &Conflict{Object: p.q.Core.Name}
 	}
+	for _, claim := range p.confirmed {
+		if !local.machine.Holds(claim) { // the next attempt fails in ConfirmIn
+			return &Conflict{Object: p.q.Core.Name}
+		}
+	}
 	return nil
 }
 
@@ -218,6 +240,10 @@ func (p *queuePart[T]) fits() bool {
 }
 
 func (p *queuePart[T]) apply() {
+	local := p.q.alone
+	for _, claim := range p.confirmed {
+		local.machine.Confirm(&local.out, claim, nil) // no waiter depends on a claimed item
+	}
 	if p.taken+len(p.puts) == 0 {
 		return
 	}
@@ -226,7 +252,6 @@ func (p *queuePart[T]) apply() {
 	for i := range p.puts {
 		items[i] = p.puts[i].value
 	}
-	local := p.q.alone
 	local.machine.Exchange(&local.out, p.taken, items, p.q.Core.bound)
 	local.readAnswer(machine.Who{})
 }

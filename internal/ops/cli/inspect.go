@@ -106,13 +106,13 @@ func (a *app) objectsCmd() *cobra.Command {
 
 func (a *app) queuesCmd() *cobra.Command {
 	c := a.listCmd("queues", func(f *listResponse) [][]string {
-		rows := [][]string{{"NAME", "LENGTH", "CAPACITY", "TAKERS", "PUTTERS"}}
+		rows := [][]string{{"NAME", "LENGTH", "CAPACITY", "TAKERS", "PUTTERS", "CLAIMED"}}
 		for _, q := range f.Queues {
 			capacity := "-"
 			if q.Capacity > 0 {
 				capacity = strconv.Itoa(q.Capacity)
 			}
-			rows = append(rows, []string{q.Name, strconv.Itoa(q.Length), capacity, strconv.Itoa(q.Takers), strconv.Itoa(q.Putters)})
+			rows = append(rows, []string{q.Name, strconv.Itoa(q.Length), capacity, strconv.Itoa(q.Takers), strconv.Itoa(q.Putters), strconv.Itoa(q.Claimed)})
 		}
 		return rows
 	})

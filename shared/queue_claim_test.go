@@ -1,0 +1,369 @@
+package shared_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
+)
+
+// sessionEnd is longer than the session of a node that is cut off lasts with testcluster.ShortTTL.
+const sessionEnd = 5 * testcluster.ShortTTL
+
+func wantDrained(t *testing.T, q *shared.Queue[int], want ...int) {
+	t.Helper()
+	if got, err := q.Drain(t.Context()); err != nil || !slices.Equal(got, want) {
+		t.Errorf("the queue has %v, %v; want %v", got, err, want)
+	}
+}
+
+func putAll[T any](t *testing.T, q *shared.Queue[T], items ...T) {
+	t.Helper()
+	_, err := q.PutAll(t.Context(), items...)
+	must(t, err)
+}
+
+// What the hub sends to the waiting takers of a dead node returns to its place.
+func TestQueue_DeadTakersLoseNothing(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{Count: 1})
+		ctx, here, there := t.Context(), c.Here(), c.Node(c.Name(0))
+
+		deadQueue, deadSpace := shared.NewQueue[int](there, "q", 3), space.New[int](there, "s")
+		_, err := shared.NewTopic[int](there, "news").Subscribe(ctx, 0)
+		must(t, err)
+		news := shared.NewTopic[int](here, "news")
+		sub, err := news.Subscribe(ctx, 0)
+		must(t, err)
+		waits := []<-chan error{
+			later(func() error { _, err := deadQueue.Take(ctx); return err }),
+			later(func() error { _, err := deadQueue.TakeN(ctx, 5); return err }),
+			later(func() error { _, err := deadSpace.Take(ctx); return err }),
+			later(func() error { _, err := deadSpace.TakeExactly(ctx, 2); return err }),
+		}
+		time.Sleep(time.Second)
+		network.Cut(c.Name(0))
+
+		q, s := shared.NewQueue[int](here, "q", 3), space.New[int](here, "s")
+		for i := range 5 {
+			must(t, q.Put(ctx, i))
+			_, err := s.Write(ctx, i)
+			must(t, err)
+			_, err = news.Publish(ctx, i)
+			must(t, err)
+			if m, err := sub.Next(ctx); m.Value != i || err != nil {
+				t.Errorf("beside a dead subscriber, message %d is %v, %v", i, m, err)
+			}
+		}
+		left(t, q, 3)
+
+		time.Sleep(sessionEnd)
+		for _, wait := range waits {
+			if err := <-wait; !errors.Is(err, shared.ErrSessionLost) {
+				t.Error(err)
+			}
+		}
+		wantDrained(t, q, 0, 1, 2, 3, 4)
+		if got, err := s.TryTakeUpTo(ctx, 10); err != nil || !slices.Equal(got, []int{0, 1, 2, 3, 4}) {
+			t.Errorf("the space has %v, %v", got, err)
+		}
+	})
+}
+
+// A take is interrupted at each of its steps: by its context while the hub is silent, or by the end of its session.
+func TestQueue_InterruptedTakes(t *testing.T) {
+	const delay = 10 * time.Millisecond
+	takes := map[string]func(context.Context, *shared.Queue[int]) ([]int, error){
+		"TakeN": func(ctx context.Context, q *shared.Queue[int]) ([]int, error) { return q.TakeN(ctx, 2) },
+		"Drain": func(ctx context.Context, q *shared.Queue[int]) ([]int, error) { return q.Drain(ctx) },
+		"Take": func(ctx context.Context, q *shared.Queue[int]) (got []int, err error) {
+			for range 2 { // the second has a preview
+				v, err := q.Take(ctx)
+				if err != nil {
+					return got, err
+				}
+				got = append(got, v)
+			}
+			return got, nil
+		},
+	}
+
+	for name, take := range takes {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{Count: 1})
+			here, there := shared.NewQueue[int](c.Here(), "q", 0), shared.NewQueue[int](c.Node(c.Name(0)), "q", 0)
+			network.Delay(c.Name(0), delay)
+
+			for _, silence := range []time.Duration{testcluster.ShortTTL / 2, sessionEnd} {
+				for at := delay / 2; at < 6*delay; at += delay {
+					left(t, there, 0) // opens the queue
+					putAll(t, here, 1, 2, 3)
+
+					ctx, cancel := context.WithCancel(t.Context())
+					var got []int
+					ended := later(func() (err error) { got, err = take(ctx, there); return err })
+					time.Sleep(at)
+					network.Cut(c.Name(0))
+					if silence != sessionEnd {
+						cancel()
+					}
+					time.Sleep(silence)
+					network.Heal(c.Name(0))
+					err := <-ended
+					cancel()
+					_, lenErr := there.Len(t.Context()) // the node has its late answers then
+					must(t, lenErr)
+					time.Sleep(10 * delay)
+
+					rest, drainErr := here.Drain(t.Context())
+					must(t, drainErr)
+					all := slices.Sorted(slices.Values(append(got, rest...)))
+
+					// Only if the session ends between a confirmation and its answer is the outcome unknown.
+					mayLack := errors.Is(err, shared.ErrSessionLost) && at > 2*delay
+					if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != 3 && !mayLack {
+						t.Errorf("%s, cut off after %v for %v: got %v and %v, and %v are left", name, at, silence, got, err, rest)
+					}
+				}
+			}
+		})
+	}
+}
+
+// A consumer of a backlog needs one round trip for each item, although the hub keeps it until it is decoded.
+func TestQueue_TakesInOneRoundTrip(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.New(geartest.Nodes{Count: 1})
+		here, there := shared.NewQueue[int](c.Here(), "q", 0), shared.NewQueue[int](c.Node(c.Name(0)), "q", 0)
+		const items, delay = 20, 50 * time.Millisecond
+		putAll(t, here, make([]int, items)...)
+		left(t, there, items)
+		network.Delay(c.Name(0), delay)
+
+		began := time.Now()
+		for range items {
+			_, err := there.Take(t.Context())
+			must(t, err)
+		}
+		if trips := time.Since(began) / (2 * delay); trips > items+2 {
+			t.Errorf("%d items took %d round trips", items, trips)
+		}
+		left(t, here, 0)
+	})
+}
+
+func TestQueue_KeepsWhatDoesNotDecode(t *testing.T) {
+	type queue = shared.Queue[int]
+	takes := map[string]func(context.Context, *queue) error{
+		"Take":  func(ctx context.Context, q *queue) error { _, err := q.Take(ctx); return err },
+		"Poll":  func(ctx context.Context, q *queue) error { _, _, err := q.Poll(ctx); return err },
+		"TakeN": func(ctx context.Context, q *queue) error { _, err := q.TakeN(ctx, 1); return err },
+		"Drain": func(ctx context.Context, q *queue) error { _, err := q.Drain(ctx); return err },
+		"Claim": func(ctx context.Context, q *queue) error { _, err := q.Claim(ctx); return err },
+	}
+
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx, nodes := t.Context(), threeNodes(network.Join)
+		for name, take := range takes {
+			fits, misfit := shared.NewQueue[any](nodes[0], name, 1), shared.NewQueue[int](nodes[1], name, 1)
+			for _, item := range []string{"a", "b"} { // the first must not use up the capacity
+				must(t, fits.Put(ctx, item))
+				if err := take(ctx, misfit); !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), "stays in the queue") {
+					t.Errorf("%s: %v", name, err)
+				}
+			}
+
+			err := shared.Atomically(ctx, nodes[1], func(tx *shared.Tx) error { _, err := misfit.In(tx).Take(); return err })
+			if !errors.Is(err, shared.ErrInvalid) {
+				t.Errorf("a transaction after %s: %v", name, err)
+			}
+			must(t, shared.NewQueue[int](nodes[2], name, 1).Put(ctx, 7))
+			if v, err := misfit.Take(ctx); v != 7 || err != nil {
+				t.Errorf("after %s, the next item is %v, %v", name, v, err)
+			}
+
+			health, err := shared.Doctor(ctx, nodes[2])
+			if err != nil || len(health.Findings) != 1 || !strings.Contains(health.Findings[0].What, "has 2 items that its consumers cannot decode") {
+				t.Errorf("after %s, the findings are %v, %v", name, health.Findings, err)
+			}
+			if got, err := fits.Drain(ctx); err != nil || !slices.Equal(got, []any{"a", "b"}) {
+				t.Errorf("after %s, a node that fits gets %v, %v", name, got, err)
+			}
+		}
+	})
+}
+
+// Until all hubs are upgraded, the node itself puts such an item back, and there are no claims.
+func TestQueue_KeepsWhatDoesNotDecodeAtMinLevel(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.New(testcluster.AtMinLevel(geartest.Nodes{Count: 1}))
+		ctx, fits, misfit := t.Context(), shared.NewQueue[string](c.Here(), "q", 0), shared.NewQueue[int](c.Node(c.Name(0)), "q", 0)
+		putAll(t, fits, "a", "b")
+
+		if _, err := misfit.Take(ctx); !errors.Is(err, shared.ErrInvalid) {
+			t.Error(err)
+		}
+		if _, err := fits.Claim(ctx); !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), "feature level") {
+			t.Error(err)
+		}
+		left(t, misfit, 2)
+		if got, err := fits.Drain(ctx); err != nil || !slices.Equal(got, []string{"b", "a"}) {
+			t.Error(got, err)
+		}
+	})
+}
+
+func mustClaim(t *testing.T, q *shared.Queue[int], value, attempts int) *shared.Claim[int] {
+	t.Helper()
+	c, err := q.Claim(t.Context())
+	if err != nil || c.Value != value || c.Attempts != attempts {
+		t.Fatalf("claimed %+v, %v; want %d in attempt %d", c, err, value, attempts)
+	}
+	return c
+}
+
+func wantNotHeld(t *testing.T, n *distgear.Node, c *shared.Claim[int]) {
+	t.Helper()
+	for _, err := range []error{shared.Commit(t.Context(), n, c.ThenConfirm()), c.Confirm(t.Context()), c.Release(t.Context())} {
+		if !errors.Is(err, shared.ErrNotHeld) {
+			t.Errorf("a claim that has ended: %v", err)
+		}
+	}
+}
+
+func TestQueue_Claim(t *testing.T) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
+		ctx, n := t.Context(), nodes[1]
+		q, other, results := shared.NewQueue[int](n, "q", 2), shared.NewQueue[int](nodes[2], "q", 2), shared.NewQueue[int](n, "results", 0)
+		if c, ok, err := q.TryClaim(ctx); c != nil || ok || err != nil {
+			t.Fatal(c, ok, err)
+		}
+
+		// Items return to their places, even into a full queue, and even if the context has ended.
+		putAll(t, q, 1, 2)
+		first, second := mustClaim(t, q, 1, 1), mustClaim(t, q, 2, 1)
+		putAll(t, q, 3, 4)
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		must(t, errors.Join(first.Release(ended), second.Release(ctx)))
+		again := mustClaim(t, q, 1, 2)
+		wantNotHeld(t, n, first)
+		must(t, again.Confirm(ctx))
+		wantNotHeld(t, n, again)
+
+		second = mustClaim(t, q, 2, 2)
+		if err := shared.Commit(ctx, n, shared.NewCounter(n, "zero").IfValue(1), second.ThenConfirm()); !errors.Is(err, shared.ErrConflict) {
+			t.Error(err)
+		}
+		must(t, shared.Commit(ctx, n, second.ThenConfirm(), results.ThenPut(20)))
+		wantNotHeld(t, n, second)
+		wantDrained(t, results, 20)
+
+		// A released item goes to a claim that waits.
+		third := mustClaim(t, q, 3, 1)
+		wantDrained(t, other, 4)
+		waiting := make(chan *shared.Claim[int], 1)
+		go func() { c, _ := other.Claim(ctx); waiting <- c }()
+		synctest.Wait()
+		must(t, third.Release(ctx))
+		last := <-waiting
+		if last == nil || last.Value != 3 || last.Attempts != 2 {
+			t.Fatalf("%+v", last)
+		}
+
+		must(t, other.Destroy(ctx))
+		wantNotHeld(t, nodes[2], last)
+	})
+}
+
+func TestQueue_ClaimOutlastsItsConsumer(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{Count: 1})
+		n := c.Node(c.Name(0))
+		here, there := shared.NewQueue[int](c.Here(), "q", 0), shared.NewQueue[int](n, "q", 0)
+		putAll(t, here, 1, 2)
+		lost := mustClaim(t, there, 1, 1)
+
+		network.Cut(c.Name(0))
+		time.Sleep(sessionEnd)
+		must(t, mustClaim(t, here, 1, 2).Confirm(t.Context()))
+
+		// The first claim of the next session has the same request number.
+		network.Heal(c.Name(0))
+		mustClaim(t, there, 2, 1)
+		wantNotHeld(t, n, lost)
+
+		must(t, n.Leave(t.Context()))
+		time.Sleep(testcluster.ShortTTL / 10)
+		wantDrained(t, here, 2)
+	})
+}
+
+// The hub is killed while consumers take. Claims stay valid, and each item arrives once.
+func TestQueue_TakesThroughAFailover(t *testing.T) {
+	t.Parallel()
+	for what, hubs := range map[string]int{"one hub on disk": 1, "three hubs": 3} {
+		t.Run(what, func(t *testing.T) {
+			if hubs > 1 {
+				testkit.Long(t, "it waits for elections")
+			}
+			t.Parallel()
+			h, nodes := hubsAndNodes(t, hubs, "a", "b")
+			defer leaveAll(t, nodes)
+
+			const items = 600
+			ctx, q := t.Context(), shared.NewQueue[int](nodes[0], "q", 0)
+			all := make([]int, items)
+			for i := range all {
+				all[i] = i
+			}
+			putAll(t, q, all...)
+			confirmed, released := mustClaim(t, q, 0, 1), mustClaim(t, q, 1, 1)
+
+			taking, stop := context.WithCancel(ctx)
+			var consumers sync.WaitGroup
+			defer consumers.Wait()
+			defer stop()
+			arrived := make(chan int) // it holds the consumers up, so that the kill finds them at work
+			for i := range 8 {
+				consumers.Go(func() {
+					for q := shared.NewQueue[int](nodes[i%2], "q", 0); ; {
+						v, err := q.Take(taking)
+						if err != nil {
+							return
+						}
+						select {
+						case arrived <- v:
+						case <-taking.Done():
+						}
+					}
+				})
+			}
+
+			var got ids
+			for i := range items - 1 {
+				if i == items/2 {
+					killWriter(h, hubs)
+					must(t, errors.Join(confirmed.Confirm(ctx), released.Release(ctx)))
+					got.add(confirmed.Value)
+				}
+				got.add(testkit.Receive(t, "an item", arrived))
+			}
+			if missing := got.check(t, items); missing != 0 {
+				t.Errorf("%d items are missing", missing)
+			}
+			left(t, q, 0)
+		})
+	}
+}
