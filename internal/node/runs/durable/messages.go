@@ -88,7 +88,7 @@ func (c *Client) Ask(ctx context.Context, id string, m runlog.Message) (node str
 		case b := <-a.reply:
 			node, reply, ok := parseReply(b)
 			if !ok {
-				return "", reply, fmt.Errorf("%w: run %s has ended, has continued, or has taken the signal %s with Run.Signal", ErrNoReply, id, name)
+				return "", reply, fmt.Errorf("%w: run %s has ended or continued without a reply to the signal %s", ErrNoReply, id, name)
 			}
 			if reply, err = c.node.Keys.OpenReport(reply, seal.Reply(id)); err != nil {
 				err = fmt.Errorf("run %s has replied to %s, but the reply cannot be retrieved: %w", id, name, err)

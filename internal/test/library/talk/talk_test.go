@@ -163,11 +163,10 @@ func TestAnIDIsKeptForARetainThatIsDeclaredLater(t *testing.T) {
 
 func TestACallerIsNeverLeftWaiting(t *testing.T) {
 	e := &event{Name: "deaf", Durable: true, On: func(ctx context.Context, r *run, _ int) (int, error) {
-		return 0, errors.Join(testkit.ReceiveSignal(ctx, r, "plain", nil), testkit.ReceiveSignal(ctx, r, "never", nil))
+		return 0, testkit.ReceiveSignal(ctx, r, "never", nil)
 	}}
 	inEachBubble(t, with(e), func(t *testing.T, n *distgear.Node) {
 		raise(t, n, e, 0)
-		must.Fail(t, n.AskRun(t.Context(), "r", distgear.Signal{Name: "plain"}, nil), distgear.ErrNoReply)
 
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
