@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/backoff"
@@ -13,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/heartbeat"
 	"github.com/distgear/distgear/internal/node/nodeapi"
@@ -88,6 +90,8 @@ type callState struct {
 	ticket   wire.Ticket   // of the current attempt
 	progress string        // the last value that an attempt has reported
 	snoozed  bool          // the current attempt has ended with Snooze
+
+	misfits []transport.ID // the nodes whose types the input does not fit
 }
 
 // failure returns the error of a report that is not OK, and keeps the progress in it for the next attempt.
@@ -96,6 +100,9 @@ func (s *callState) failure(rep *wire.Report, kind string) error {
 		s.progress = value
 	}
 	s.snoozed = fault.IsSnooze(rep)
+	if fault.IsMisfit(rep) && !slices.Contains(s.misfits, s.at.Life) {
+		s.misfits = append(s.misfits, s.at.Life)
+	}
 	return reportError(*rep, s.at.Node, kind)
 }
 
@@ -111,6 +118,10 @@ func (s *callState) chooseNode(ctx context.Context, n *Node, kind string) (err e
 	}
 	if err != nil {
 		s.at.Life = runs.EarlierLife
+	} else if slices.Contains(s.misfits, s.at.Life) {
+		if other, found := n.placement.FindOther(s.target, kind, s.misfits); found {
+			s.at = other
+		}
 	}
 	return err
 }
@@ -162,7 +173,7 @@ func (a *Action[In, Out]) encodeCommand(n *Node, in In, attempt uint32) (s *send
 	}
 
 	s = getSendBuffer()
-	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
+	if s.buf, err = a.appendInput(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
 		size := len(s.buf)
 		s.release()
 		return nil, fault.BadInput(a.Name, size, err)
@@ -345,7 +356,7 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 
 	at, s := call.at, getSendBuffer()
 	defer s.release()
-	if s.buf, err = a.codecs.Get().In.Append(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
+	if s.buf, err = a.appendInput(s.buf[:0], in); err != nil || len(s.buf) > MaxPayload {
 		return fault.BadInput(a.Name, len(s.buf), err)
 	}
 	s.cmd = wire.Command{Kind: a.Name, Run: durations.Millis32(a.attemptTimeout()), Input: s.buf, Ticket: wire.NewTicket("", key)}
@@ -387,6 +398,11 @@ type directCall[In, Out any] struct {
 
 // callDirect runs Do on the node's pool and waits until it returns or ctx ends.
 func (a *Action[In, Out]) callDirect(ctx context.Context, n *Node, o *offer, call *callState, in In) (Out, error) {
+	if err := a.codecs.Get().In.Check(in); err != nil {
+		var none Out
+		return none, fault.BadInput(a.Name, 0, err)
+	}
+
 	done, _ := n.doneChans.Get().(chan struct{})
 	if done == nil {
 		done = make(chan struct{}, 1)
@@ -429,6 +445,9 @@ func (c *directCall[In, Out]) Run() {
 	defer c.finish()
 
 	out, err := heartbeat.Supervise(c, c.action.Heartbeat, c.action.Do, c.in)
+	if err == nil {
+		err = fault.UnencodableResult(c.action.Name, c.action.codecs.Get().Out.Check(out))
+	}
 	if err != nil {
 		c.report = fault.FailureReport(c.Cancelled(), err)
 		return

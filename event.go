@@ -145,7 +145,7 @@ func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) 
 	if e.Durable && c.lease == nil {
 		return n.forwardToLedger(ctx, c)
 	}
-	if c.isStored && !c.Undo {
+	if c.lease == nil && !c.Undo {
 		if err := e.checkNestedInput(c); err != nil {
 			return nil, err
 		}

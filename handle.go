@@ -1,6 +1,7 @@
 package distgear
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,6 @@ import (
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/machine/runlog"
-	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
@@ -63,20 +63,13 @@ type Command struct {
 
 // Decode decodes the command's input into v. It is not for commands with Undo set.
 //
-// If the stored input of a step or task does not fit v and Serve returns the error, the command goes to another node.
+// If the input does not fit v and Serve returns the error, the command goes to another node.
 func (c *Command) Decode(v any) error {
-	if !c.isStored {
-		return codec.DecodeAny(c.Input, v)
-	}
-
 	change, err := codec.ReadAny(c.Input, v)
 	if change == nil {
 		return err
 	}
-	if misfit := c.node.api.JudgeStored("the input of "+c.Kind, c.Input, change); misfit != nil {
-		return fault.Misfit(misfit)
-	}
-	return change.Err
+	return cmp.Or(c.judge("the input of "+c.Kind, c.Input, change))
 }
 
 // IdempotencyKey returns the idempotency key of the command that ctx belongs to. The key is unique to
@@ -246,23 +239,17 @@ func checkHandler(h Handler) error {
 	return nil
 }
 
-// checkHandlerTypes returns an error if the values of h cannot be sent between nodes. A node that
-// is alone may never encode them, so it only logs a warning.
+// checkHandlerTypes returns an error if the values of h cannot be sent between nodes.
 func (n *Node) checkHandlerTypes(h Handler) error {
 	v, ok := h.(interface{ checkTypes() error })
 	if !ok {
 		return nil
 	}
 
-	err := v.checkTypes()
-	if err != nil && n.cfg.isAlone() && !n.cfg.EncodeAll {
-		n.cfg.Logger.Warn("this works only while the process is alone, if at all", "handler", h.Kind(), "err", err)
-		return nil
+	if err := v.checkTypes(); err != nil {
+		return fmt.Errorf("%s: %w", h.Kind(), err)
 	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w", h.Kind(), err)
-	}
-	return err
+	return nil
 }
 
 // offeredKinds returns the sorted kinds to announce to the hub. A draining node offers none, but

@@ -392,7 +392,6 @@ func (n *Node) newRunHost() *runs.Host {
 		Keys:           n.api.Keys,
 		PlaceCommand:   n.placement.FindStep,
 		PlaceElsewhere: n.placement.FindOther,
-		Losses:         &n.api.Losses,
 		CancelCommand:  n.cancelCommand,
 		ReportError:    reportError,
 		LiveNodes:      n.placement.Places,

@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
@@ -67,6 +68,8 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 
 	if e.Durable || n.isDurable(e.Name) {
 		b = e.markInput(n, in, b)
+	} else if e.On == nil { // otherwise In is the handler's type
+		b = codec.MarkUntyped(b, in, MaxPayload)
 	}
 
 	r := &pendingRaise[Out]{node: n, kind: e.Name, fromRunningWork: n.isRunningWork(ctx)}
@@ -281,13 +284,14 @@ type pendingRaise[Out any] struct {
 	reported atomic.Bool      // the final report has arrived
 
 	fromRunningWork bool // see Node.isRunningWork
-	isStored        bool // the report is that of a durable run
 
 	sharedWith *pendingRaise[Out] // see Share; nil for most
 
 	sent     *wire.Command // kept for resending; nil if no other node can get the run
 	detours  uint8         // how often a node has named another one that has the run
 	graceEnd time.Time     // when resending stops; zero until a node refuses the command
+
+	misfits []transport.ID // the nodes whose types the input does not fit
 }
 
 // reportWaitersOf has the future of a durable run report its waiters to the node's client for such
@@ -311,7 +315,7 @@ func (w *durableWaiters) addChannelWaiter() { w.client.AddWaitingCommand(w.id, w
 
 // RunEnded implements durable.OutcomeReceiver.
 func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
-	r.at.Node, r.isStored = cluster.NodeName(node), true
+	r.at.Node = cluster.NodeName(node)
 	r.Report(rep)
 }
 
@@ -344,6 +348,10 @@ func (r *pendingRaise[Out]) Report(rep wire.Report) {
 		return
 	}
 
+	if fault.IsMisfit(&rep) && !slices.Contains(r.misfits, r.at.Life) {
+		r.misfits = append(r.misfits, r.at.Life)
+	}
+
 	err := reportError(rep, r.at.Node, r.kind)
 	if rep.Outcome == wire.NeverRan && !r.reported.Load() && r.scheduleResend(err) || r.reported.Swap(true) {
 		return
@@ -353,7 +361,7 @@ func (r *pendingRaise[Out]) Report(rep wire.Report) {
 	var out Out
 	if err == nil {
 		decoded, change := codec.Of[Out]{}.Read(rep.Payload)
-		if err = r.node.api.CheckResult(r.isStored, rep.Payload, change); err == nil {
+		if err = change.Refusal(); err == nil {
 			out = decoded
 		} else {
 			err = fmt.Errorf("%w: result of %s from %s: %w", ErrInvalid, r.kind, r.at.Node, err)
@@ -379,6 +387,11 @@ func (r *pendingRaise[Out]) send(c *wire.Command) error {
 	at, err := n.placement.FindEvent(c.Kind, id, lastResort)
 	if err != nil {
 		return err
+	}
+	if slices.Contains(r.misfits, at.Life) {
+		if other, found := n.placement.FindOther(membership.Target{}, c.Kind, r.misfits); found {
+			at = other
+		}
 	}
 	return r.sendTo(at, c)
 }

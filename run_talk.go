@@ -1,7 +1,6 @@
 package distgear
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,8 +148,9 @@ func (e *Event[In, Out]) continuation(r *Run, err error) (*runs.Continuation, er
 	_, change := codec.Of[In]{}.Read(next.Input)
 	if change.Misfit(nil) != nil && r.inner.PredatesValueChecks() {
 		next.Input = codec.AsCallers(next.Input)
+		_, change = codec.Of[In]{}.Read(next.Input)
 	}
-	if err := cmp.Or(change.DecodeError(), r.node.api.JudgeStored("the input of the next round", next.Input, change)); err != nil {
+	if err := change.Refusal(); err != nil {
 		return nil, fault.UndecodableInput("event", e.Name, e.inputType(), next.Input, err)
 	}
 

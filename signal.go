@@ -149,7 +149,7 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 	}
 
 	change, _ := codec.ReadAny(report.Payload, reply) // it is a pointer
-	if err := n.api.CheckResult(true, report.Payload, change); err != nil {
+	if err := change.Refusal(); err != nil {
 		return fmt.Errorf("%w: run %s has replied to %s, but the reply cannot be decoded: %w", ErrInvalid, id, s.Name, err)
 	}
 	return nil

@@ -15,22 +15,29 @@ import (
 // This file connects the readers and writers of stored values with the rule for changed types. Package codec has the
 // rule, and package runs decides what it means for a run.
 
-// readInput decodes a value in the input of a command. what and kind name the value. If a durable run or task has
-// stored a value that does not fit, the error sends the command to another node.
+// readInput decodes a value in the input of a command. what and kind name the value. misfit sends the command to
+// another node.
 func readInput[T any](c *Command, of codec.Of[T], what, kind string, data []byte) (v T, misfit, err error) {
-	if !c.isStored {
-		v, err = of.New(data)
-		return v, nil, err
-	}
-
 	v, change := of.Read(data)
 	if change == nil {
 		return v, nil, nil
 	}
-	if misfit := c.node.api.JudgeStored(what+" "+kind, data, change); misfit != nil {
-		return v, fault.Misfit(misfit), nil
+	misfit, err = c.judge(what+" "+kind, data, change)
+	return v, misfit, err
+}
+
+// judge says what a difference between a value of the command and its type means. A value that cannot be decoded is its
+// sender's mistake, unless it was stored and so may be that of another version.
+func (c *Command) judge(what string, data []byte, change *codec.Change) (misfit, err error) {
+	switch {
+	case change.Refusal() == nil:
+		return nil, nil
+	case change.Err != nil && (!c.isStored || codec.IsCallers(data)):
+		return nil, change.Err
+	case c.isStored:
+		return fault.Misfit(fmt.Errorf("%s %w", what, change.Misfit(nil))), nil
 	}
-	return v, nil, change.Err
+	return fault.Misfit(fmt.Errorf("%w: %s %w", ErrInvalid, what, change.Misfit(nil))), nil
 }
 
 // progressMisfit is the error of LastProgress for a value that does not fit.
@@ -47,11 +54,14 @@ func (a *Action[In, Out]) failure(c *Command, err error) error {
 	return err
 }
 
-// checkNestedInput refuses the command of an event that is a step of a durable run, if its input does not fit. No run
-// has begun then. It is separate from Serve, whose stack frame is retained while the handler waits.
+// checkNestedInput refuses the command of an event that is not durable, if its input does not fit. No run has begun
+// then. It is separate from Serve, whose stack frame is retained while the handler waits.
 //
 //go:noinline
 func (e *Event[In, Out]) checkNestedInput(c *Command) error {
+	if !c.isStored && (codec.Of[In]{}).KnowsAll(c.Input) {
+		return nil
+	}
 	_, misfit, _ := readInput(c, codec.Of[In]{}, "the input of event", e.Name, c.Input)
 	return misfit
 }
@@ -96,6 +106,15 @@ func (e *Event[In, Out]) markInput(n *Node, in In, payload []byte) []byte {
 		payload = codec.MarkUntyped(payload, in, broker.MaxObject)
 	}
 	return n.types.MarkWrongInput(e.Name, e.inputType(), payload)
+}
+
+// appendInput appends the payload of an action's input to an empty buffer, marked as a caller's if it has no type.
+func (a *Action[In, Out]) appendInput(buf []byte, in In) ([]byte, error) {
+	b, err := a.codecs.Get().In.Append(buf, in)
+	if a.Do == nil { // otherwise In is the handler's type
+		b = codec.MarkUntyped(b, in, MaxPayload)
+	}
+	return b, err
 }
 
 // encodeSignal returns the payload of a signal's value, marked as a caller's if it has no type.

@@ -90,8 +90,8 @@ func withValue[T, U any](h *Hypothesis[T], value U) Hypothesis[U] {
 }
 
 func decodeHypothesis[T any](h *rawHypothesis) (Hypothesis[T], error) {
-	value, err := codec.For[T]().FromJSON(h.Value)
-	if err != nil {
+	value, change := codec.For[T]().FromJSON(h.Value)
+	if err := change.RefusalIfKept(); err != nil {
 		return Hypothesis[T]{}, invalidf("hypothesis %v at level %q is not a %T: %w", h.ID, h.Level, value, err)
 	}
 	return withValue(h, value), nil
@@ -106,11 +106,14 @@ func encodeHypothesis[T any](h *Hypothesis[T], earlier json.RawMessage) (*rawHyp
 
 	values := codec.ForRoundTrip[T]()
 	value, err := values.JSON(h.Value)
+	if err == nil {
+		value, err = values.Keep(value, earlier)
+	}
 	if err != nil {
 		return nil, invalidf("a hypothesis at level %q: %w", h.Level, err)
 	}
 
-	raw := withValue(h, json.RawMessage(values.WithUnknown(value, h.Value, values.UnknownIn(earlier))))
+	raw := withValue(h, json.RawMessage(value))
 	slices.Sort(raw.Support)
 	raw.Support = slices.Compact(raw.Support)
 	if faults := faultsOf(&raw); len(faults) > 0 {

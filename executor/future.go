@@ -83,7 +83,7 @@ func (f *Future[Out]) Progress() (done, total int64) { return f.job.Progress() }
 // decodeResult decodes b into f.out.
 func (f *Future[Out]) decodeResult(b []byte) error {
 	out, change := codec.Of[Out]{}.Read(b)
-	if err := f.core.api.CheckResult(f.core.cfg.Durable, b, change); err != nil {
+	if err := change.Refusal(); err != nil {
 		return fmt.Errorf("%w: result of %s: %w", distgear.ErrInvalid, f.job.Label(), err)
 	}
 	f.out = out

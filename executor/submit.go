@@ -140,6 +140,9 @@ type task[In, Out any] struct {
 func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In, Out], in In, spec *tasks.Spec, id string) error {
 	t.prepared, t.core = p, e
 	if p.inputAsIs {
+		if err := p.inCodec.Check(in); err != nil {
+			return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, p.spec.Kind, err)
+		}
 		t.in = in
 	} else {
 		var err error
@@ -149,9 +152,7 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 		if err = e.checkSize("input", p.spec.Kind, len(t.raw)); err != nil {
 			return err
 		}
-		if e.cfg.Durable {
-			t.raw = codec.MarkUntyped(t.raw, in, distgear.MaxPayload)
-		}
+		t.raw = codec.MarkUntyped(t.raw, in, distgear.MaxPayload)
 
 		s := *spec
 		s.Size = uint32(len(t.raw)) + 16
@@ -210,7 +211,7 @@ func (t *task[In, Out]) Do(ctx context.Context) error {
 		return err
 	}
 
-	if t.prepared.resultAsIs {
+	if t.prepared.resultAsIs && t.prepared.outCodec.Check(out) == nil { // otherwise Append returns the error
 		t.out = out
 		return nil
 	}

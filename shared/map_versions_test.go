@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/distgear/distgear"
@@ -150,60 +148,67 @@ func TestMap_OneKeyOfAnotherForm(t *testing.T) {
 	wantLoad(t, seats, seatKey{"a", 2}, "", false)
 }
 
-// warnings counts the records of a log that contain a text.
-type warnings struct {
-	text  string
-	mu    sync.Mutex
-	count int
-}
-
-func (w *warnings) Write(record []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.count += strings.Count(string(record), w.text)
-	return len(record), nil
-}
-
-func (w *warnings) seen() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.count
-}
-
 func TestMap_FieldsOfANewerVersion(t *testing.T) {
 	type newer struct {
 		Balance int
 		Note    string
+		Limit   *int
 	}
-	type keeping struct {
+	type older struct{ Balance int }
+	type embedding struct {
 		shared.Unknown
 
 		Balance int
 	}
-	type dropping struct{ Balance int }
 
-	ctx, next, log := t.Context(), versions(t), &warnings{text: "embed shared.Unknown"}
-	writer, old := next(distgear.Config{}), next(distgear.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
-	for _, name := range []string{"kept", "dropped"} {
-		must(t, shared.NewMap[string, newer](writer, name).Store(ctx, "ann", newer{1, "note"}))
+	ctx, next := t.Context(), versions(t)
+	written := shared.NewMap[string, newer](next(distgear.Config{}), "accounts")
+	for name, add := range map[string]func(n *distgear.Node, m func() *shared.Map[string, older]) error{
+		"Compute": func(_ *distgear.Node, m func() *shared.Map[string, older]) error {
+			_, _, err := m().Compute(ctx, "ann", func(v older, _ bool) (older, bool) { return older{v.Balance + 1}, true })
+			return err
+		},
+		"Store": func(_ *distgear.Node, m func() *shared.Map[string, older]) error {
+			m().SetCacheSize(0)
+			v, _, err := m().Load(ctx, "ann")
+			return errors.Join(err, m().Store(ctx, "ann", older{v.Balance + 1}))
+		},
+		"CompareAndSwap": func(_ *distgear.Node, m func() *shared.Map[string, older]) error {
+			v, rev, err := m().LoadLatest(ctx, "ann")
+			_, _, staleErr := m().CompareAndSwap(ctx, "ann", rev+1, older{9})
+			_, _, swapErr := m().CompareAndSwap(ctx, "ann", rev, older{v.Balance + 1})
+			return errors.Join(err, staleErr, swapErr)
+		},
+		"Commit": func(n *distgear.Node, m func() *shared.Map[string, older]) error {
+			v, rev, err := m().LoadLatest(ctx, "ann")
+			return errors.Join(err, shared.Commit(ctx, n, m().IfRevision("ann", rev), m().ThenStore("ann", older{v.Balance + 1})))
+		},
+	} {
+		must(t, written.Store(ctx, "ann", newer{1, "note", new(0)}))
+		old := next(distgear.Config{})
+		must(t, add(old, func() *shared.Map[string, older] { return shared.NewMap[string, older](old, "accounts") }))
+		if v, _, err := written.LoadLatest(ctx, "ann"); v.Balance != 2 || v.Note != "note" || v.Limit == nil || err != nil {
+			t.Errorf("%s: %+v, %v", name, v, err)
+		}
 	}
 
-	kept := shared.NewMap[string, keeping](old, "kept")
-	must(t, shared.Atomically(ctx, old, func(tx *shared.Tx) error {
-		v, _, err := kept.In(tx).Load("ann")
-		v.Balance++
-		kept.In(tx).Store("ann", v)
-		return err
-	}))
-	if v, _, err := shared.NewMap[string, newer](writer, "kept").LoadLatest(ctx, "ann"); v != (newer{2, "note"}) || err != nil || log.seen() != 0 {
-		t.Errorf("%+v, %v, %d warnings", v, err, log.seen())
+	// Only the value itself can take its fields to another key.
+	moved := shared.NewMap[string, embedding](next(distgear.Config{}), "accounts")
+	v, _, err := moved.Load(ctx, "ann")
+	must(t, errors.Join(err, moved.Store(ctx, "eve", v)))
+	if v, _, err := written.LoadLatest(ctx, "eve"); v.Note != "note" || err != nil {
+		t.Errorf("moved: %+v, %v", v, err)
 	}
+}
 
-	for range 2 {
-		_, _, err := shared.NewMap[string, dropping](old, "dropped").Compute(ctx, "ann", func(v dropping, _ bool) (dropping, bool) { return v, true })
-		must(t, err)
-	}
-	if log.seen() != 1 {
-		t.Errorf("%d warnings of a dropped field, want 1", log.seen())
+func TestMap_RenamedFieldIsRefused(t *testing.T) {
+	type before struct{ Balance int }
+	type after struct{ Cents int }
+
+	ctx, next := t.Context(), versions(t)
+	must(t, shared.NewMap[string, before](next(distgear.Config{}), "accounts").Store(ctx, "ann", before{1250}))
+	_, _, err := shared.NewMap[string, after](next(distgear.Config{}), "accounts").Compute(ctx, "ann", func(v after, _ bool) (after, bool) { return v, true })
+	if !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), `distgear:"was=Balance"`) {
+		t.Errorf("got %v", err)
 	}
 }

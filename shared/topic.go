@@ -141,7 +141,7 @@ func (s *Subscription[T]) Next(ctx context.Context) (m Message[T], err error) {
 		if m.Value, ok = next.X.(T); !ok && next.X != nil {
 			return m, fmt.Errorf("%w: message %d of topic %q is a %T", ErrMismatch, next.Number, s.base.Name, next.X)
 		}
-		m.Value, err = objects.AsSent(s.base, s.codec, m.Value, 0)
+		m.Value, err = objects.AsReceived(s.base, s.codec, m.Value)
 		return m, err
 	}
 

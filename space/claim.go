@@ -43,6 +43,9 @@ func (s *Space[T]) claim(ctx context.Context, lease time.Duration, wait bool, pa
 
 	err = s.find(ctx, "claim", &q, wait, patterns, func(r tuples.Record) error {
 		e, err := s.entryOf(r)
+		if err == nil && e.unknown != "" { // a claim is for taking the entry
+			_, err = s.entries.decodeTaken(r)
+		}
 		if err == nil {
 			c = &Claim[T]{e, s, r.Version}
 		}

@@ -51,10 +51,15 @@ func embedsUnknownItself(t reflect.Type) bool {
 	return len(f.Index) == 1 && f.Type == reflect.TypeFor[Unknown]()
 }
 
-// unknownOf returns the unknown part of an entry.
-func (c *entryCodec[T]) unknownOf(data []byte) string { return string(c.values.UnknownIn(data)) }
+// unknownOf returns the JSON of an entry if it has fields that T lacks, and otherwise "".
+func (c *entryCodec[T]) unknownOf(data []byte) string {
+	if c.values.KnowsAllJSON(data) {
+		return ""
+	}
+	return string(data)
+}
 
-// append appends the JSON of a value. It adds the value's own unknown part, or else the given one.
+// append appends the JSON of a value. unknown is the result of unknownOf for the entry that the value replaces, or "".
 func (c *entryCodec[T]) append(b []byte, v T, unknown string) ([]byte, error) {
 	if c.err != nil {
 		return nil, c.err
@@ -69,12 +74,13 @@ func (c *entryCodec[T]) append(b []byte, v T, unknown string) ([]byte, error) {
 	default: // a string, bytes or nothing, which the codec has shorter forms for
 		b, err = c.appendJSON(b[:start], v)
 	}
+	if err == nil && unknown != "" {
+		var kept []byte
+		kept, err = c.values.Keep(b[start:], []byte(unknown))
+		b = append(b[:start], kept...)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: an entry of space %q: %w", shared.ErrInvalid, c.space, err)
-	}
-
-	if unknown != "" {
-		b = append(b[:start], c.values.WithUnknown(b[start:], v, codec.UnknownFields(unknown))...)
 	}
 	return b, nil
 }
@@ -87,13 +93,25 @@ func (c *entryCodec[T]) appendJSON(b []byte, v T) ([]byte, error) {
 	return append(b, data...), err
 }
 
+// decodeTaken returns the value of an entry that leaves the space. T must take all of it.
+func (c *entryCodec[T]) decodeTaken(r tuples.Record) (T, error) {
+	return c.read(r, (*codec.Change).Refusal)
+}
+
+// decode returns the value of an entry that stays in the space, with the fields that T lacks.
 func (c *entryCodec[T]) decode(r tuples.Record) (T, error) {
+	return c.read(r, (*codec.Change).RefusalIfKept)
+}
+
+func (c *entryCodec[T]) read(r tuples.Record, refusal func(*codec.Change) error) (T, error) {
 	payload := c.buffers.Get().(*[]byte)
 	*payload = append(append((*payload)[:0], codec.TagJSON), r.Data...)
-	v, err := c.values.New(*payload)
+	v, change := c.values.Read(*payload)
 	c.buffers.Put(payload)
-	if err != nil {
-		return v, fmt.Errorf("%w: entry %d of space %q does not fit the type; it stays there until it is cancelled: %w", shared.ErrInvalid, r.ID, c.space, err)
+
+	if err := refusal(change); err != nil {
+		var zero T
+		return zero, fmt.Errorf("%w: entry %d of space %q does not fit the type; it stays there until it is cancelled: %w", shared.ErrInvalid, r.ID, c.space, err)
 	}
 	return v, nil
 }

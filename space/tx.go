@@ -94,7 +94,7 @@ func (t Tx[T]) take(mayWait bool, patterns []Pattern) (v T, ok bool, err error) 
 
 	r, ok, err := t.s.impl.TakeIn(t.tx(), sel.Pattern, mayWait)
 	if ok {
-		v, err = t.s.entries.decode(r)
+		v, err = t.s.entries.decodeTaken(r)
 	}
 	return v, ok && err == nil, t.fail(err)
 }
@@ -107,6 +107,9 @@ func (t Tx[T]) takeWhere(sel *selector[T]) (none T, ok bool, err error) {
 			return none, false, t.fail(err)
 		}
 		if sel.accepts(v) {
+			if _, err := t.s.entries.decodeTaken(r); err != nil {
+				return none, false, t.fail(err)
+			}
 			t.s.impl.TakeListedIn(t.tx(), r)
 			return v, true, nil
 		}

@@ -109,41 +109,66 @@ func (ti *typeInfo) appendDeep(dst []byte, p any) ([]byte, error) {
 		return dst, nil
 	}
 
-	n := len(dst)
-	var err error
 	switch ti.op {
 	case opRefused:
 		return dst, ti.fault
 	case opInterface:
-		return AppendAny(dst, reflect.ValueOf(p).Elem().Interface())
+		out, err := AppendAny(dst, reflect.ValueOf(p).Elem().Interface())
+		if err == nil && ti.roundTrip { // the reader does not know the dynamic type
+			err = ti.describeLoss(lossFinder{roundTrip: true, typed: true, checksText: true}.find(ti.loss, reflect.ValueOf(p).Elem()))
+		}
+		if err != nil {
+			return dst, err
+		}
+		return out, nil
+	}
+
+	out, err := ti.appendTagged(dst, p)
+	switch {
+	case err != nil:
+		err = ti.encodeError(err)
+	case ti.op == opBinary:
+		err = ti.binaryLossError(p)
 	default:
-		dst, err = ti.appendByMethods(dst, p)
+		err = ti.lossError(p, out[len(dst):])
 	}
 	if err != nil {
-		return dst[:n], ti.encodeError(err)
+		return dst, err
 	}
 
-	if ti.op != opBinary {
-		if err := ti.lossError(p, dst[n:]); err != nil {
-			return dst[:n], err
-		}
+	if ti.needsSetMarks && ti.op == opJSON {
+		out = ti.markSetFields(out, len(dst)+1)
 	}
-	return dst, nil
+	return out, nil
 }
 
-// appendByMethods encodes a value that may have marshalling methods, at any depth. It converts their
-// panics into errors.
-func (ti *typeInfo) appendByMethods(dst []byte, p any) (out []byte, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			out, err = dst, fmt.Errorf("a method of the type panicked: %v", v)
-		}
-	}()
-
+// appendTagged appends the payload of a value that is binary or JSON.
+func (ti *typeInfo) appendTagged(dst []byte, p any) (out []byte, err error) {
 	if ti.op == opBinary {
+		defer recoverMethod(&err)
 		return appendBinary(append(dst, TagBinary), ti.methodReceiver(p))
 	}
-	return ti.appendWithUnknown(append(dst, TagJSON), p)
+
+	dst = append(dst, TagJSON)
+	if ti.fields != nil && ti.risks.untraced { // otherwise the caller has tried
+		if out, ok := appendFields(dst, ti.fields, reflect.ValueOf(p).UnsafePointer()); ok {
+			return out, nil
+		}
+	}
+	return ti.appendRecovering(dst, p)
+}
+
+// appendRecovering appends the JSON of a value that may have marshalling methods, at any depth.
+func (ti *typeInfo) appendRecovering(dst []byte, p any) (out []byte, err error) {
+	defer recoverMethod(&err)
+	return ti.appendWithUnknown(dst, p)
+}
+
+// recoverMethod converts the panic of a type's own method into an error. It must be deferred.
+func recoverMethod(err *error) {
+	if v := recover(); v != nil { //nolint:revive // it is deferred itself
+		*err = fmt.Errorf("a method of the type panicked: %v", v)
+	}
 }
 
 func (ti *typeInfo) encodeError(err error) error {

@@ -16,7 +16,7 @@ import (
 // read that text; see hasText. p is a pointer to a ti.typ.
 func (ti *typeInfo) appendJSON(dst []byte, p any) ([]byte, error) {
 	options := optionsV1
-	if ti.hasLoneAppendText {
+	if ti.risks.loneAppendText {
 		options = optionsWithoutAppendText
 	}
 

@@ -2,24 +2,24 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"unsafe"
 )
 
-// This file has the rule for a stored value whose type may have changed since it was written. The value does not fit
-// the type if it cannot be decoded, or if one of its fields was evidently renamed: the value has a field that is not
-// zero and that the type lacks, and the type has a field that the value lacks and that may have replaced it.
+// This file has the reader's half of the rule. A value does not fit a type if it cannot be decoded, if decoding changes
+// it, or if it has a set field that the type lacks and does not declare as dropped.
 //
-// A replacement is any such field of the same struct, or one of the same name in another struct of the value. A field
-// with omitempty or omitzero is missing from many values that fit, so it counts only if it can hold the lost value.
-// All elements of a slice or map count as one struct: a field that any of them has is not missing.
+// A reader that keeps such a field may use the value, unless the field may have been renamed: the reader would then take
+// its replacement for zero. A replacement is a field that the value lacks, in the same struct or with the same name in
+// another. A field with omitempty or omitzero is missing from many values that fit, so it counts only if it could hold
+// the value. All elements of a slice or map count as one struct: a field that any of them has is not missing.
 
 // A Change is the difference between a stored value and the type into which it was read. The methods of a nil Change
 // are those of a value without a difference.
@@ -30,10 +30,10 @@ type Change struct {
 	// OtherKind says that the value as a whole is of another kind than the type, such as text instead of a struct.
 	OtherKind bool
 
-	typ     reflect.Type
-	cause   string // Err in a few words
-	lost    []lostField
-	rounded bool // an integer has lost digits in an interface
+	typ       reflect.Type
+	cause     string // Err in a few words
+	lost      []lostField
+	isCallers bool // no type has written the value, and no handler has checked it
 }
 
 // lostField is a field of a value that is not zero, and that the type lacks.
@@ -41,10 +41,11 @@ type lostField struct {
 	name         string
 	path         string   // such as Items[].Amount
 	replacements []string // the paths of the type's fields that may stand for it
+	kept         bool     // the type embeds UnknownFields
 }
 
-// Read is New for a stored value. The Change is nil if the type has taken all of the value. Otherwise the result is
-// what New would return, and [Change.Misfit] says whether it may be used.
+// Read decodes a payload, and leaves it to the caller what a difference from the type means. The Change is nil if there is
+// none. The value is zero if the payload cannot be decoded.
 func (o Of[T]) Read(data []byte) (T, *Change) {
 	var v, zero T
 	if len(data) == 0 {
@@ -52,55 +53,106 @@ func (o Of[T]) Read(data []byte) (T, *Change) {
 	}
 
 	ti := o.lookup()
-	done, err := ti.decodeFlat(data, unsafe.Pointer(&v))
-	if done && err == nil { // a struct had exactly its fields
+	if done, err := ti.decodeFlat(data, unsafe.Pointer(&v)); done && err == nil { // a struct had exactly its fields
 		return v, nil
 	}
-	if v = zero; !done {
-		v, err = newHeap[T](data, ti)
-	}
-	change := ti.change(data, err)
-	if change == nil && ti.mayRound(data) {
-		decoded := v // a copy, so that v stays on the stack
-		change = ti.rounding(data, &decoded)
+	return readHeap[T](data, ti)
+}
+
+// readHeap is separate from Read so that only its own variable escapes to the heap.
+//
+//go:noinline
+func readHeap[T any](data []byte, ti *typeInfo) (v T, change *Change) {
+	p := ti.at(unsafe.Pointer(&v))
+	if change = ti.change(data, p, ti.decodeDeep(data, p)); change.DecodeError() != nil {
+		var zero T
+		return zero, change
 	}
 	return v, change
 }
 
-// ReadAny is Read for a type that is known only at run time. It sets the target of v as DecodeAny does. The error is
-// that of a v which is no pointer.
+// ReadAny is Read for a type that is known only at run time. If v points to an interface that holds a non-nil pointer,
+// it decodes into that pointer's target. The error is that of a v which is no pointer.
 func ReadAny(data []byte, v any) (*Change, error) {
-	err := DecodeAny(data, v)
 	p := reflect.ValueOf(v)
-	if p.Kind() != reflect.Pointer || p.IsNil() || len(data) == 0 {
-		return nil, err
+	if p.Kind() != reflect.Pointer || p.IsNil() {
+		return nil, fmt.Errorf("codec: cannot decode into %s: pass a non-nil pointer", typeName(reflect.TypeOf(v)))
 	}
 
 	ti := typeInfoOf(p.Type().Elem())
-	if change := ti.change(data, err); change != nil {
-		return change, nil
+	if ti.op == opInterface {
+		if e := p.Elem().Elem(); e.Kind() == reflect.Pointer && !e.IsNil() && e.UnsafePointer() != p.UnsafePointer() {
+			return ReadAny(data, e.Interface())
+		}
 	}
-	return ti.rounding(data, v), nil
+
+	if p.Elem().SetZero(); len(data) == 0 {
+		return nil, nil
+	}
+	if done, err := ti.decodeFlat(data, p.UnsafePointer()); done && err == nil {
+		return nil, nil
+	}
+
+	p.Elem().SetZero()
+	v = ti.at(p.UnsafePointer())
+	change := ti.change(data, v, ti.decodeDeep(data, v))
+	if change.DecodeError() != nil {
+		p.Elem().SetZero()
+	}
+	return change, nil
 }
 
-// change compares a payload that is not empty with the type. err is the error of its decoding.
-func (ti *typeInfo) change(data []byte, err error) *Change {
+// KnowsAll reports whether Read would certainly find no field in a payload that T lacks. It does not decode the payload.
+func (o Of[T]) KnowsAll(data []byte) bool { return len(data) == 0 || o.lookup().knowsAll(data) }
+
+// KnowsAllJSON is KnowsAll for JSON without a tag.
+func (o Of[T]) KnowsAllJSON(data []byte) bool {
+	ti := o.lookup()
+	if ti.shape == nil {
+		return true
+	}
+	_, known := ti.shape.knowsAll(data, 0, 0)
+	return known
+}
+
+func (ti *typeInfo) knowsAll(data []byte) bool {
+	if ti.shape == nil || data[0] != TagJSON || ti.op == opEmpty || ti.op == opBinary { // struct{} is how a reader ignores a value
+		return true
+	}
+	_, known := ti.shape.knowsAll(data, 1, 0)
+	return known
+}
+
+// change compares a payload that is not empty with the type. It was decoded into the target of p, with the error err.
+func (ti *typeInfo) change(data []byte, p any, err error) *Change {
 	if err != nil {
 		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: shortCause(err)}
 	}
-	if ti.shape == nil || data[0] != TagJSON || ti.op == opEmpty { // struct{} is how a reader ignores a value
-		return nil
-	}
-	if _, known := ti.shape.knowsAll(data, 1, 0); known {
+	if ti.knowsAll(data) {
 		return nil
 	}
 
-	var c comparison
-	c.visit(ti.shape, "", ti.withCurrentNames(data[1:]))
-	if lost := c.lostFields(); len(lost) > 0 {
-		return &Change{typ: ti.typ, lost: lost}
+	c := comparison{isCallers: IsCallers(data)}
+	if ti.risks.extraNames { // what a method derives from the fields is no field
+		var own comparison
+		again, _ := ti.appendRecovering(nil, p) // after an error no name is excused
+		own.visit(ti.shape, "", again)
+		c.derived = own.unknownPaths
 	}
-	return nil
+	c.visit(ti.shape, "", ti.withCurrentNames(data[1:]))
+
+	switch {
+	case c.distortion != "":
+		return &Change{Err: fmt.Errorf("codec: cannot decode JSON into %s: %s", ti.typ, c.distortion), typ: ti.typ, cause: c.distortion}
+	case len(c.unknownPaths) == 0:
+		return nil
+	}
+
+	lost := c.lostFields()
+	for i := range lost {
+		lost[i].kept = ti.unknownAt != nil && !strings.Contains(lost[i].path, "[]")
+	}
+	return &Change{typ: ti.typ, lost: lost, isCallers: c.isCallers && !HasFitted(data)}
 }
 
 // shortCause says why a payload cannot be decoded, the field first: the ledger keeps only the beginning of a message.
@@ -135,6 +187,12 @@ func isContainerOf(body []byte, t reflect.Type) bool {
 type comparison struct {
 	places []*place
 	byPath map[string]*place
+
+	isCallers bool            // a person's decimals are meant to be rounded, and JSON decides between two spellings
+	derived   map[string]bool // paths that do not count as unknown
+
+	unknownPaths map[string]bool // also of those that are zero
+	distortion   string          // how decoding changes a part that the type has, if it does
 }
 
 // A place is a struct within a value, or all the structs in one of its slices or maps.
@@ -149,8 +207,16 @@ type place struct {
 func (c *comparison) visit(s *shape, path string, value []byte) {
 	switch {
 	case s == nil:
+	case s.floatBits != 0:
+		if number := roundedNumber(value, s.floatBits); number != nil && (s.floatBits == 64 || !c.isCallers) {
+			c.distortion = fmt.Sprintf("%s has the number %.40s, which a float%d would round: read it into an integer, a json.Number or a json.RawMessage", cmp.Or(path, "the value"), number, s.floatBits)
+		}
 	case !s.isStruct:
+		n := 0
 		for _, element := range parts(value, 0) {
+			if n++; s.isArray && n > s.length && !isZeroJSON(element) {
+				c.distortion = fmt.Sprintf("%s has more than the %d elements of its array", cmp.Or(path, "the value"), s.length)
+			}
 			c.visit(s.elem, path+"[]", element)
 		}
 	case bytes.HasPrefix(bytes.TrimSpace(value), []byte("{")):
@@ -174,12 +240,26 @@ func (c *comparison) placeAt(s *shape, path string) *place {
 }
 
 func (c *comparison) visitStruct(p *place, object []byte) {
+	readAs := map[*shapeField]string{}
 	for at, value := range parts(object, 0) {
 		name := at.name()
 		if f := p.shape.field(name); f != nil {
-			p.present[f] = true
+			if other, ok := readAs[f]; ok && other != name && !c.isCallers {
+				c.distortion = fmt.Sprintf("%s%s and %[1]s%[3]s would be read into one field", p.prefix, other, name)
+			}
+			p.present[f], readAs[f] = true, name
 			c.visit(f.shape, p.prefix+f.Name, value)
-		} else if p.values[name] == nil && !isZeroJSON(value) && !containsFold(p.shape.dropped, name) {
+			continue
+		}
+		if p.shape.drops(name) || c.derived[p.prefix+name] {
+			continue
+		}
+
+		if c.unknownPaths == nil {
+			c.unknownPaths = map[string]bool{}
+		}
+		c.unknownPaths[p.prefix+name] = true
+		if p.values[name] == nil && at.isSet(value) {
 			p.unknown, p.values[name] = append(p.unknown, name), value
 		}
 	}
@@ -220,9 +300,18 @@ func (c *comparison) lostFields() (lost []lostField) {
 	return lost
 }
 
-// canHold reports whether a JSON value can be decoded into the field.
+// canHold reports whether a JSON value can be decoded into the field, perhaps after a change between number and text.
 func (f *shapeField) canHold(value []byte) bool {
-	return f.Quoted && value[0] == '"' || DecodeAny(append([]byte{TagJSON}, value...), reflect.New(f.Type).Interface()) == nil
+	forms := [][]byte{value, bytes.Trim(value, `"`)}
+	if value[0] == '-' || '0' <= value[0] && value[0] <= '9' {
+		whole, _, _ := bytes.Cut(value, []byte("."))
+		forms = append(forms, whole, strconv.AppendQuote(nil, string(value)))
+	} else if whole, _, ok := bytes.Cut(forms[1], []byte(".")); ok {
+		forms = append(forms, whole)
+	}
+	return slices.ContainsFunc(forms, func(form []byte) bool {
+		return typeInfoOf(f.Type).unmarshal(form, reflect.New(f.Type).Interface()) == nil
+	})
 }
 
 // isZeroJSON reports whether a value is what Go writes for a zero value, or for an empty slice or map.
@@ -235,8 +324,8 @@ func isZeroJSON(value []byte) bool {
 		return false
 	}
 
-	for _, member := range parts(value, 0) {
-		if !isZeroJSON(member) {
+	for at, member := range parts(value, 0) {
+		if at.isSet(member) {
 			return false
 		}
 	}
@@ -290,7 +379,33 @@ const maxNamed = 4
 
 // Misfit returns an error if the value does not fit the type. It names the type, the fields and the remedy. accepted is
 // nil, or the result of Differences for an earlier reader of the value.
-func (c *Change) Misfit(accepted []string) error {
+func (c *Change) Misfit(accepted []string) error { return c.misfit(accepted, false) }
+
+// Refusal is Misfit for a reader that does not store what it has accepted. The extra fields of a caller's JSON are
+// normal. For a value that cannot be decoded, it returns Err.
+func (c *Change) Refusal() error {
+	if c == nil || c.Err != nil || c.isCallers {
+		return c.DecodeError()
+	}
+	return c.describe(false)
+}
+
+// RefusalIfKept is Refusal for a reader that leaves the value where it is, and replaces it only through [Of.Keep].
+func (c *Change) RefusalIfKept() error {
+	if c == nil || c.Err != nil {
+		return c.DecodeError()
+	}
+	return c.describe(true)
+}
+
+func (c *Change) describe(keepsAll bool) error {
+	if err := c.misfit(nil, keepsAll); err != nil {
+		return fmt.Errorf("codec: the value %w", err)
+	}
+	return nil
+}
+
+func (c *Change) misfit(accepted []string, keepsAll bool) error {
 	if c == nil {
 		return nil
 	}
@@ -303,15 +418,20 @@ func (c *Change) Misfit(accepted []string) error {
 	var name string
 	for _, l := range c.lost {
 		replacements := slices.DeleteFunc(slices.Clone(l.replacements), func(path string) bool { return isAccepted[path] })
-		if len(replacements) == 0 || isAccepted[l.path] {
+		if isAccepted[l.path] || (keepsAll || l.kept) && len(replacements) == 0 {
 			continue
 		}
 		if from = append(from, l.path); len(from) == 1 {
 			name, to = l.name, replacements
 		}
 	}
-	if len(from) == 0 {
+
+	switch {
+	case len(from) == 0:
 		return nil
+	case len(to) == 0:
+		return fmt.Errorf("%w %s: the value has %s, which the type lacks: run a program whose type has it, or add a field _ struct{} `distgear:\"dropped=%s\"` to drop it",
+			ErrMisfit, c.typ, nameSome(from), name)
 	}
 	return fmt.Errorf("%w %s: the value has %s, and the type has %s instead: tag a renamed field `distgear:\"was=%s\"`, or add a field _ struct{} `distgear:\"dropped=%[5]s\"` to drop it",
 		ErrMisfit, c.typ, nameSome(from), nameSome(to), name)
@@ -322,42 +442,6 @@ func nameSome(paths []string) string {
 		return strings.Join(paths, ", ")
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(paths[:maxNamed], ", "), len(paths)-maxNamed)
-}
-
-// LossLog warns of the fields that stored values lose, once for each type. The zero value is ready, and nil is
-// silent. It is safe for concurrent use.
-type LossLog struct{ warned sync.Map }
-
-// Warn logs the fields that a value loses although it is used. what names the value, and accepted is as for Misfit.
-func (l *LossLog) Warn(log *slog.Logger, what string, c *Change, accepted []string) {
-	if c != nil && c.rounded && l.isFirst(c.typ, "rounded") {
-		log.Warn("an integer above 2^53 is rounded, because a number in an interface is a float64: use a typed field or a string", "value", what, "type", c.typ.String())
-	}
-
-	isAccepted := setOf(accepted)
-	lost := slices.DeleteFunc(c.Lost(), func(path string) bool { return isAccepted[path] })
-	if len(lost) > 0 && l.isFirst(c.typ, "lost") {
-		log.Warn("a stored value has fields that this program's type lacks, and they are ignored", "value", what, "type", c.typ.String(), "fields", nameSome(lost))
-	}
-}
-
-// WarnOfCaller is Warn for the first reader of a caller's JSON, in which extra fields are normal. It logs them only if
-// fields are missing too.
-func (l *LossLog) WarnOfCaller(log *slog.Logger, what string, c *Change) {
-	if misfit := c.Misfit(nil); misfit == nil {
-		l.Warn(log, what, c, c.Lost())
-	} else if l.isFirst(c.typ, "caller") {
-		log.Warn("a caller's JSON may be meant for another type: it has unknown fields, and lacks others, which stay zero", "value", what, "why", misfit)
-	}
-}
-
-// isFirst reports whether a warning on a topic is the first one for a type.
-func (l *LossLog) isFirst(t reflect.Type, topic string) bool {
-	if l == nil {
-		return false
-	}
-	_, warned := l.warned.LoadOrStore([2]any{t, topic}, true)
-	return !warned
 }
 
 func setOf(paths []string) map[string]bool {

@@ -1,12 +1,9 @@
 package codec_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,8 +29,17 @@ type (
 		Cents int
 		Next  *centsTree
 	}
+	dropsAll struct {
+		_     struct{} `distgear:"dropped=*"`
+		Cents int
+	}
 	readsItself struct{ Cents int }
+	showsEuros  struct{ Cents int }
 )
+
+func (s showsEuros) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]int{"Cents": s.Cents, "Euros": s.Cents / 100})
+}
 
 func (r *readsItself) UnmarshalJSON([]byte) error { return nil }
 
@@ -49,7 +55,7 @@ func TestRead_Rule(t *testing.T) {
 		{"added", `j{"Cents":1}`, new(struct{ Cents, Tax int }), "", ""},
 		{"added to struct{}", ``, new(inCents), "", ""},
 		{"read into struct{}", `j{"Cents":1}`, new(struct{}), "", ""},
-		{"removed", `j{"Tax":"a\\\"}","Cents":1}`, new(inCents), "Tax", ""},
+		{"removed", `j{"Tax":"a\\\"}","Cents":1}`, new(inCents), "Tax", "which the type lacks"},
 		{"renamed", `j{"Amount":1}`, new(inCents), "Amount", `codec_test.inCents: the value has Amount, and the type has Cents instead: tag a renamed field ` + "`distgear:\"was=Amount\"`"},
 		{"renamed and retyped", `j{"Amount":"1"}`, new(*inCents), "Amount", "Cents instead"},
 		{"renamed zeros", `j{"A":0,"B":"","C":null,"D":[],"E":{"F":false},"G":"0001-01-01T00:00:00Z"}`, new(inCents), "", ""},
@@ -62,14 +68,24 @@ func TestRead_Rule(t *testing.T) {
 		{"in a slice", `j[{"Amount":0},{"Amount":1}]`, new([]inCents), "[].Amount", "[].Cents instead"},
 		{"in an array of maps", `j[{"a":{"Amount":1}}]`, new([1]map[string]inCents), "[][].Amount", "[][].Cents instead"},
 		{"recursive", `j{"Cents":1,"Next":{"Amount":1,"Next":null}}`, new(*centsTree), "Next.Amount", "Next.Cents instead"},
-		{"removed here, added there", `j{"Tax":1,"P":{}}`, new(struct{ P inCents }), "Tax", ""},
+		{"removed here, added there", `j{"Tax":1,"P":{}}`, new(struct{ P inCents }), "Tax", "which the type lacks"},
 		{"moved", `j{"Cents":1,"P":{}}`, new(struct{ P inCents }), "Cents", "P.Cents instead"},
 		{"renamed with omitempty", `j{"ID":1,"Text":"a"}`, new(noted), "Text", "Note instead"},
-		{"removed beside omitempty", `j{"ID":1,"Tax":1}`, new(noted), "Tax", ""},
-		{"omitempty in another element", `j[{"ID":1,"Text":"a"},{"ID":2,"Note":"b"}]`, new([]noted), "[].Text", ""},
+		{"removed beside omitempty", `j{"ID":1,"Tax":1}`, new(noted), "Tax", "the value has Tax"},
+		{"omitempty in another element", `j[{"ID":1,"Text":"a"},{"ID":2,"Note":"b"}]`, new([]noted), "[].Text", "which the type lacks"},
 		{"former name", `j{"Amount":1}`, new(wasAmount), "", ""},
-		{"both names", `j{"Amount":1,"Cents":2}`, new(wasAmount), "Amount", ""},
+		{"both names", `j{"Amount":1,"Cents":2}`, new(wasAmount), "Amount", "which the type lacks"},
 		{"dropped", `j{"Amount":1}`, new(dropsAmount), "", ""},
+		{"all dropped", `j{"Amount":1,"Tax":2}`, new(dropsAll), "", ""},
+		{"renamed and retyped with omitempty", `j{"ID":1,"Price":12.5}`, new(noted), "Price", "Note instead"},
+		{"two spellings", `j{"Cents":1,"CENTS":0}`, new(inCents), "", "Cents and CENTS would be read into one field"},
+		{"shorter array", `j[1,2,3]`, new([2]int), "", "more than the 2 elements"},
+		{"shorter array, zeros", `j[1,2,0]`, new([2]int), "", ""},
+		{"rounded in an any", `j{"P":[9007199254740993]}`, new(struct{ P any }), "", "P has the number 9007199254740993"},
+		{"rounded to a float64", `j{"P":-9007199254740993}`, new(struct{ P float64 }), "", "a float64 would round"},
+		{"rounded to a float32", `j0.123456789`, new(float32), "", "a float32 would round"},
+		{"long and exact", `j[100000000000000000000,1152921504606846976,0.30000000000000004,"9007199254740993"]`, new(any), "", ""},
+		{"derived by a method", `j{"Cents":100,"Euros":1}`, new(showsEuros), "", ""},
 		{"map", `j{"Amount":1}`, new(map[string]int), "", ""},
 		{"any", `j{"P":{"Amount":1}}`, new(struct{ P any }), "", ""},
 		{"own method", `j{"Amount":1}`, new(readsItself), "", ""},
@@ -97,8 +113,8 @@ func TestRead_AfterAnEarlierReader(t *testing.T) {
 	stored := []byte(`j{"Amount":1,"Tax":2,"trace":"x"}`)
 	accepted := codec.Differences(reflect.TypeFor[struct{ Amount, Tax, Tip int }](), stored)
 
-	if _, c := codec.For[struct{ Amount, Tip int }]().Read(stored); c.Misfit(accepted) != nil {
-		t.Errorf("removed: %v", c.Misfit(accepted))
+	if _, c := codec.For[struct{ Amount, Tax, Fee int }]().Read(stored); c.Misfit(accepted) != nil {
+		t.Errorf("added: %v", c.Misfit(accepted))
 	}
 	_, c := codec.For[struct{ Cents, Tax, Tip int }]().Read(stored)
 	if err := c.Misfit(accepted); err == nil || !strings.Contains(err.Error(), "has Amount, and the type has Cents instead") {
@@ -119,15 +135,15 @@ func TestFormerNames(t *testing.T) {
 		wasAmount
 		Items map[string][]*wasAmount `json:"items" distgear:"was=lines"`
 	}
-	const stored = `{"amount": 3, "lines": {"a": [{"sum": 1}, null, {"Cents": 2, "Amount": 9}]}}`
+	const stored = `{"amount": 3, "lines": {"a": [{"sum": 1}, null, {"Cents": 2}]}}`
 	want := order{wasAmount{3}, map[string][]*wasAmount{"a": {{1}, nil, {2}}}}
 
 	got, err := codec.For[order]().New([]byte("j" + stored))
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("New: %+v, %v", got, err)
 	}
-	if got, err = codec.For[order]().FromJSON([]byte(stored)); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("FromJSON: %+v, %v", got, err)
+	if got, change := codec.For[order]().FromJSON([]byte(stored)); change != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("FromJSON: %+v, %v", got, change)
 	}
 
 	strict, _ := userjson.Input([]byte(`{"Amount":3}`), false)
@@ -153,20 +169,6 @@ func TestFormerNames_BadTags(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
-	}
-}
-
-func TestLossLog_WarnsOnce(t *testing.T) {
-	var out bytes.Buffer
-	var l codec.LossLog
-	_, c := codec.For[inCents]().Read([]byte(`j{"Cents":1,"Tax":2}`))
-	warn := func(accepted ...string) int {
-		l.Warn(slog.New(slog.NewTextHandler(&out, nil)), "input", c, accepted)
-		return strings.Count(out.String(), "fields=Tax")
-	}
-
-	if got := []int{warn("Tax"), warn(), warn()}; !slices.Equal(got, []int{0, 1, 1}) {
-		t.Errorf("warnings after an accepted field and two others: %v\n%s", got, &out)
 	}
 }
 

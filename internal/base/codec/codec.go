@@ -2,7 +2,7 @@
 //
 // A payload is one tag byte and data:
 //
-//	'j'  JSON, as encoding/json writes it
+//	'j'  JSON, as encoding/json writes it but for some white space
 //	'r'  raw: the bytes of a string or of a []byte
 //	'b'  binary: what MarshalBinary or AppendBinary of the type returned
 //
@@ -34,31 +34,34 @@
 // decode from JSON, because the HTTP gateway sends nothing else. All functions are safe for
 // concurrent use, but do not synchronize access to their arguments.
 //
-// # Changed types
+// # The rule
 //
-// [Of.Read] decodes a stored value, and says whether it fits the type. In every decoding, a field with the tag
-// `distgear:"was=NAME"` also reads the JSON name that it had before. The option dropped=NAME, on any field of a struct,
-// says that the struct has lost a field on purpose.
+// A value arrives with all of its data, or is refused. The sender refuses a value of which encoding would drop or
+// change a part; the tag `json:"-"` declares an omission. The reader refuses a value that has a set field which its
+// type lacks, unless it keeps that field or declares that it ignores it.
+//
+// In every decoding, a field with the tag `distgear:"was=NAME"` also reads the JSON name that it had before. The option
+// dropped=NAME, on any field of a struct, says that the struct ignores a field on purpose, and dropped=* all that it lacks.
 //
 // # Failures
 //
-// Append returns dst unchanged and an error if the value has no JSON (functions, channels, NaN,
-// cycles) or its own methods fail. Decode returns an error and leaves the zero value if the data do
-// not fit the type. A panic in a type's method becomes an error. Both functions refuse types that
-// would arrive empty or lose exported fields; see [Of.DecodeFault]. Errors name the Go type.
-// Append also refuses a value of which a non-zero part would arrive empty. Nothing is retried.
+// Append returns dst unchanged and an error if the value has no JSON (functions, channels, NaN, cycles), would lose data,
+// or its own methods fail. Decode returns an error and leaves the zero value if the data do not fit the type. A panic in
+// a type's method becomes an error. Both functions refuse types that would arrive empty or lose exported fields; see
+// [Of.DecodeFault]. Errors name the Go type. Nothing is retried.
 //
 // # Files
 //
 //   - codec.go, json.go, pair.go, show.go: the entry points
 //   - typeinfo.go: the choice of an encoding for each type
-//   - append.go, decode.go: encoding and decoding
-//   - fields.go: the fast path for structs of scalars
-//   - sendable.go, loss.go: the detection of types and values that cannot be sent
-//   - exact.go: the detection of values that cannot be compared by their JSON
-//   - unknown.go: the fields that another version of a program wrote
-//   - change.go: whether a stored value fits a type that may have changed
-//   - same.go: whether two payloads have the same value
+//   - append.go, appendtext.go, decode.go: encoding and decoding
+//   - fields.go: the short path for structs of scalars
+//   - sendable.go: the types that cannot be sent
+//   - loss.go, losscheck.go, data.go: the sender's half of the rule, its plan for each type, and what counts as data
+//   - change.go, rounding.go: the reader's half of the rule
+//   - setmark.go: the mark of a field that is set and looks zero
+//   - keep.go, unknown.go: keeping the fields that another version of a program wrote
+//   - same.go, digest.go: whether two payloads have the same value
 //   - callers.go: JSON that was not written from a type of the program
 //   - shape.go, scan.go, former.go: the names that a type reads, and the former names of its fields
 //   - identity.go: bytes that stand for a value in all versions of a program
@@ -67,8 +70,8 @@ package codec
 
 import (
 	"encoding/json"
-	"fmt"
 	"reflect"
+	"sync"
 	"unsafe"
 )
 
@@ -86,17 +89,12 @@ type Of[T any] struct{ info *typeInfo }
 // For returns the codec of T.
 func For[T any]() Of[T] { return Of[T]{typeInfoOf(reflect.TypeFor[T]())} }
 
-// ForRoundTrip returns the codec for values that will be decoded into T again. Its Append also
-// refuses a part that is a non-nil interface with methods. The codec of For allows such a part,
-// because an HTTP client or a receiver with another type can read it.
+// ForRoundTrip returns the codec for values that will be decoded into T again. Its Append also refuses what only a
+// reader with another type could decode, such as a non-nil interface with methods, or an int in a map[string]any. The
+// codec of For allows that, because the reader may be an HTTP client, or have a struct.
 func ForRoundTrip[T any]() Of[T] {
-	o := For[T]()
-	if o.info.loss == nil {
-		return o
-	}
-
-	ti := *o.info
-	ti.planLossCheck(true)
+	ti := *For[T]().info
+	ti.roundTrip = true
 	return Of[T]{&ti}
 }
 
@@ -115,7 +113,7 @@ func (o Of[T]) Append(dst []byte, v T) ([]byte, error) {
 		// encoded without an allocation.
 		return ti.appendFlat(dst, unsafe.Pointer(&v))
 	}
-	if ti.fields != nil {
+	if ti.fields != nil && !ti.risks.untraced {
 		if b, ok := appendFields(append(dst, TagJSON), ti.fields, unsafe.Pointer(&v)); ok {
 			return b, nil
 		}
@@ -126,59 +124,41 @@ func (o Of[T]) Append(dst []byte, v T) ([]byte, error) {
 // appendHeap is separate from Append so that only its own copy of v escapes to the heap.
 //
 //go:noinline
-func appendHeap[T any](dst []byte, ti *typeInfo, v T) ([]byte, error) { return ti.appendDeep(dst, &v) }
+func appendHeap[T any](dst []byte, ti *typeInfo, v T) ([]byte, error) {
+	return ti.appendDeep(dst, ti.at(unsafe.Pointer(&v)))
+}
 
-// Decode decodes a payload into *v. It zeroes *v first, so that no part of an earlier value
-// remains, and again after an error. If T is an interface type and *v holds a non-nil pointer,
-// Decode decodes into the pointer's target, as DecodeAny does.
-func (o Of[T]) Decode(data []byte, v *T) error {
+// Check returns the error of Append. It is for a value that is passed on as it is, within a process.
+func (o Of[T]) Check(v T) error {
 	ti := o.lookup()
-	if ti.op == opInterface {
-		if p := reflect.ValueOf(*v); p.Kind() == reflect.Pointer && !p.IsNil() {
-			return DecodeAny(data, p.Interface())
-		}
-	}
-
-	var zero T
-	*v = zero
-	if len(data) == 0 {
+	if ti.op == opString || ti.op == opBytes || ti.fault == nil && ti.risks == (lossRisks{}) {
 		return nil
 	}
 
-	done, err := ti.decodeFlat(data, unsafe.Pointer(v))
-	if !done {
-		*v = zero
-		err = ti.decodeDeep(data, v)
-	}
-	if err != nil {
-		*v = zero
-	}
+	buf := checkBuffers.Get().(*[]byte)
+	defer checkBuffers.Put(buf)
+	var err error
+	*buf, err = Of[T]{ti}.Append((*buf)[:0], v)
 	return err
 }
 
-// New decodes a payload and returns the value, which stays on the stack if the type allows.
-func (o Of[T]) New(data []byte) (T, error) {
-	var v, zero T
-	if len(data) == 0 {
-		return zero, nil
-	}
+var checkBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-	ti := o.lookup()
-	done, err := ti.decodeFlat(data, unsafe.Pointer(&v))
-	if !done {
-		return newHeap[T](data, ti)
+// Decode is New for a variable, of which no earlier part remains. If T is an interface type and *v holds a non-nil
+// pointer, Decode decodes into the pointer's target, as DecodeAny does.
+func (o Of[T]) Decode(data []byte, v *T) (err error) {
+	if o.lookup().op == opInterface {
+		return DecodeAny(data, v)
 	}
-	if err != nil {
-		return zero, err
-	}
-	return v, nil
+	*v, err = o.New(data)
+	return err
 }
 
-// newHeap is separate from New so that only its own variable escapes to the heap.
-//
-//go:noinline
-func newHeap[T any](data []byte, ti *typeInfo) (v T, err error) {
-	if err = ti.decodeDeep(data, &v); err != nil {
+// New decodes a payload and returns the value, which stays on the stack if the type allows. It fails unless the type
+// takes all of the value; see [Change.Refusal].
+func (o Of[T]) New(data []byte) (T, error) {
+	v, change := o.Read(data)
+	if err := change.Refusal(); err != nil {
 		var zero T
 		return zero, err
 	}
@@ -218,40 +198,20 @@ func AppendAny(dst []byte, v any) ([]byte, error) {
 	if ti.op.isFlat() {
 		return ti.appendFlat(dst, p.UnsafePointer())
 	}
-	if ti.fields != nil {
+	if ti.fields != nil && !ti.risks.untraced {
 		if b, ok := appendFields(append(dst, TagJSON), ti.fields, p.UnsafePointer()); ok {
 			return b, nil
 		}
 	}
-	return ti.appendDeep(dst, p.Interface())
+	return ti.appendDeep(dst, ti.at(p.UnsafePointer()))
 }
 
 // DecodeAny is Decode for a type that is known only at run time. v must be a non-nil pointer.
 func DecodeAny(data []byte, v any) error {
-	p := reflect.ValueOf(v)
-	if p.Kind() != reflect.Pointer || p.IsNil() {
-		return fmt.Errorf("codec: cannot decode into %s: pass a non-nil pointer", typeName(reflect.TypeOf(v)))
-	}
-
-	ti := typeInfoOf(p.Type().Elem())
-	if ti.op == opInterface {
-		if e := p.Elem().Elem(); e.Kind() == reflect.Pointer && !e.IsNil() && e.UnsafePointer() != p.UnsafePointer() {
-			return DecodeAny(data, e.Interface())
-		}
-	}
-
-	p.Elem().SetZero()
-	if len(data) == 0 {
-		return nil
-	}
-
-	done, err := ti.decodeFlat(data, p.UnsafePointer())
-	if !done {
-		p.Elem().SetZero()
-		err = ti.decodeDeep(data, v)
-	}
-	if err != nil {
-		p.Elem().SetZero()
+	change, err := ReadAny(data, v)
+	if refusal := change.Refusal(); refusal != nil {
+		_, _ = ReadAny(nil, v) // leaves the zero value
+		return refusal
 	}
 	return err
 }

@@ -197,7 +197,7 @@ func TestDecodeFromOthers(t *testing.T) {
 	decode(t, "r\"<é", json.RawMessage(`"\"\u003cé"`))
 	decode(t, "r\xff", json.RawMessage(`"/w=="`))
 	decode(t, "b\x01\x02", json.RawMessage(`"AQI="`))
-	decode(t, `j{"ID":"a","unknown":[{}],"id":"b"}`, order{ID: "b"})
+	decode(t, `j{"unknown":{},"ID":"b"}`, order{ID: "b"})
 	decode(t, "", newZero())
 	for payload, want := range map[string]any{"": nil, "rtext": "text", "r\xff": []byte("\xff"), "b\x01": []byte("\x01"), "j[1]": []any{1.0}} {
 		var got any = "old"
@@ -411,7 +411,7 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-// An input that people wrote is checked against the type; other payloads, of programs of any version, are not.
+// An input that people wrote is checked against the type; other payloads get the rule for changed types.
 func TestUserInput(t *testing.T) {
 	const text = `{"id": "a", "count": 3.0, "pirce": 2}`
 	strict, err := userjson.Input([]byte(text), false)
@@ -433,7 +433,7 @@ func TestUserInput(t *testing.T) {
 	if err := codec.Decode(send(lenient), &got); err != nil || got.Count != 3 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if err := codec.Decode(send(json.RawMessage(`{"id": "a", "pirce": 2}`)), &got); err != nil || got.ID != "a" {
+	if err := codec.Decode(send(json.RawMessage(`{"id": "a", "pirce": 2}`)), &got); !errors.Is(err, codec.ErrMisfit) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	var raw json.RawMessage

@@ -148,7 +148,7 @@ func (ti *typeInfo) setFloat(p unsafe.Pointer, b []byte) bool {
 	}
 
 	v, err := strconv.ParseFloat(string(b), int(ti.size)*8)
-	if err != nil {
+	if err != nil || isRounded(digits, int(ti.size)*8) {
 		return false
 	}
 	if ti.size == 4 {
@@ -165,6 +165,10 @@ func (ti *typeInfo) setFloat(p unsafe.Pointer, b []byte) bool {
 func (ti *typeInfo) decodeDeep(data []byte, v any) (err error) {
 	if ti.fault != nil {
 		return ti.fault
+	}
+	if ti.op == opRawJSON { // decodeFlat has failed
+		_, err = payloadToJSON(data)
+		return err
 	}
 
 	defer func() {

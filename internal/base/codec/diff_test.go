@@ -122,11 +122,12 @@ func TestLikeEncodingJSON(t *testing.T) {
 		want, wantErr := json.Marshal(v.Interface())
 		got, err := codec.AppendAny(nil, v.Elem().Interface())
 		switch {
+		case wantErr == nil && isRefusedForLoss(err):
 		case (err == nil) != (wantErr == nil):
 			t.Fatalf("seed %d: %s: %+v\nours %v\ntheirs %v", s, typ, v.Elem(), err, wantErr)
 		case err == nil && len(got) == 0: // nil
 			want = []byte("null")
-		case err == nil && string(got) != "j"+string(want):
+		case err == nil && strings.ReplaceAll(string(got), ":\t", ":") != "j"+string(want):
 			t.Fatalf("seed %d: %s\nours   %s\ntheirs  %s", s, typ, got, want)
 		case err != nil:
 			want = []byte(`{}`)
@@ -141,14 +142,23 @@ func TestLikeEncodingJSON(t *testing.T) {
 	}
 }
 
+// isRefusedForLoss reports whether an error is for data that encoding/json would drop or change without one.
+func isRefusedForLoss(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), " would ") || strings.Contains(err.Error(), "elements of its array"))
+}
+
 // compare decodes JSON by encoding/json and by codec.
 func compare(t *testing.T, typ reflect.Type, in []byte, s uint64) {
 	t.Helper()
 	theirs, ours := reflect.New(typ), reflect.New(typ)
 	wantErr := json.Unmarshal(in, theirs.Interface())
 	data := append([]byte{'j'}, in...)
-	err := codec.DecodeAny(data, ours.Interface())
+	change, _ := codec.ReadAny(data, ours.Interface())
+	err := change.DecodeError()
 	clear(data)
+	if wantErr == nil && isRefusedForLoss(err) {
+		return
+	}
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("seed %d: %s from %q\nours   %v\ntheirs %v", s, typ, in, err, wantErr)
 	}
@@ -166,6 +176,9 @@ func randString(r *rand.Rand) string {
 	var s strings.Builder
 	for range r.IntN(6) {
 		s.WriteString(pieces[r.IntN(len(pieces))])
+	}
+	if r.IntN(20) > 0 { // a value with other text is refused, and so is not compared
+		return strings.ToValidUTF8(s.String(), "?")
 	}
 	return s.String()
 }

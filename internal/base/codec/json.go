@@ -2,14 +2,17 @@ package codec
 
 import (
 	"encoding/json"
-	"fmt"
 	"reflect"
+	"unsafe"
 )
 
 // JSON returns the JSON of a value, without a tag, for callers that store it within other JSON. Like
 // Append it refuses a value of which a part would be lost. It judges only the value: the zero value
 // of a type that Append refuses loses nothing.
-func (o Of[T]) JSON(v T) ([]byte, error) { return o.lookup().marshal(&v) }
+func (o Of[T]) JSON(v T) ([]byte, error) {
+	ti := o.lookup()
+	return ti.marshal(ti.at(unsafe.Pointer(&v)))
+}
 
 // JSON is [Of.JSON] for a type that is known only at run time.
 func JSON(v any) ([]byte, error) {
@@ -23,14 +26,9 @@ func JSON(v any) ([]byte, error) {
 }
 
 // marshal implements JSON. p is a pointer to a ti.typ.
-func (ti *typeInfo) marshal(p any) (data []byte, err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			data, err = nil, ti.encodeError(fmt.Errorf("a method of the type panicked: %v", v))
-		}
-	}()
-
-	if data, err = ti.appendWithUnknown(nil, p); err != nil {
+func (ti *typeInfo) marshal(p any) ([]byte, error) {
+	data, err := ti.appendRecovering(nil, p)
+	if err != nil {
 		return nil, ti.encodeError(err)
 	}
 	if err := ti.lossError(p, data); err != nil {
@@ -39,18 +37,24 @@ func (ti *typeInfo) marshal(p any) (data []byte, err error) {
 	return data, nil
 }
 
-// FromJSON decodes the result of JSON. Its errors are those of encoding/json.
-func (o Of[T]) FromJSON(data []byte) (v T, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("a method of the type panicked: %v", p)
-		}
-	}()
-
+// FromJSON is [Of.Read] for the result of JSON. The errors of its decoding are those of encoding/json.
+func (o Of[T]) FromJSON(data []byte) (v T, change *Change) {
 	ti := o.lookup()
-	data = ti.withCurrentNames(data)
-	if err = json.Unmarshal(data, &v); err == nil {
-		ti.noteUnknown(&v, data)
+	payload, p := append([]byte{TagJSON}, data...), ti.at(unsafe.Pointer(&v))
+	if change = ti.change(payload, p, ti.unmarshal(data, p)); change.DecodeError() != nil {
+		var zero T
+		return zero, change
 	}
-	return v, err
+	return v, change
+}
+
+// unmarshal decodes JSON into the zero value that p points to.
+func (ti *typeInfo) unmarshal(data []byte, p any) (err error) {
+	defer recoverMethod(&err)
+
+	data = ti.withCurrentNames(data)
+	if err = json.Unmarshal(data, p); err == nil {
+		ti.noteUnknown(p, data)
+	}
+	return err
 }

@@ -198,9 +198,8 @@ func TestCaseStrict_AnotherCaseIsAnotherName(t *testing.T) {
 		t.Errorf("%s is read as %+v: %v", stored, got, change.Misfit(nil))
 	}
 
-	unknown := of.UnknownIn([]byte(stored))
-	if merged := of.WithUnknown([]byte(`{"id":2}`), got, unknown); string(merged) != `{"id":2,"ID":1}` {
-		t.Errorf("the unknown part %q is merged to %s", unknown, merged)
+	if kept, err := of.Keep([]byte(`{"id":2}`), []byte(stored)); string(kept) != `{"id":2,"ID":1}` {
+		t.Errorf("the unknown part is merged to %s, %v", kept, err)
 	}
 
 	if err := userjson.Decode([]byte(stored), &got); err == nil || !strings.Contains(err.Error(), `did you mean "id"?`) {
@@ -223,7 +222,7 @@ func TestCaseStrict_UnknownPartStaysBesideAStruct(t *testing.T) {
 	}
 	const stored = `{"inner":{"A":1,"B":2},"INNER":{"C":3}}`
 	of := codec.For[outer]()
-	if got := of.WithUnknown([]byte(`{"inner":{"A":1}}`), outer{}, of.UnknownIn([]byte(stored))); string(got) != stored {
+	if got, _ := of.Keep([]byte(`{"inner":{"A":1}}`), []byte(stored)); string(got) != stored {
 		t.Errorf("got %s, want %s", got, stored)
 	}
 }

@@ -2,184 +2,297 @@ package codec
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"math/big"
 	"reflect"
-
-	"github.com/distgear/distgear/internal/base/userjson"
+	"time"
+	"unicode/utf8"
 )
 
-// A lossCheck finds the part of a value that encoding/json writes without an error, but that would
-// not arrive. It judges values and not types, because a field that stays zero loses nothing.
-type lossCheck struct {
-	opaque     bool             // a struct that has data, but no field that is sent
-	unreadable bool             // an interface with methods, which only null can be decoded into
-	cut        bool             // a struct whose marshalling method is that of an embedded type; see embeddedFault
-	byPointer  bool             // the type marshals itself where it is addressable: not in a map or an interface
-	elem       *lossCheck       // of a pointer, slice, array or map
-	fields     []fieldLossCheck // of a struct: only those that may lose data
+// This file has the sender's half of the rule: a value of which encoding would drop or change some data is refused.
+
+// A loss is a part of a value that would not arrive as it is.
+type loss struct {
+	path string // such as .Items[2].cents
+	why  string // what would happen, and the remedy
 }
 
-type fieldLossCheck struct {
-	userjson.Field
+func lossf(format string, args ...any) *loss { return &loss{why: fmt.Sprintf(format, args...)} }
 
-	check *lossCheck
+// within returns the loss as a part of an enclosing value.
+func (l *loss) within(format string, args ...any) *loss {
+	l.path = fmt.Sprintf(format, args...) + l.path
+	return l
 }
 
-// lossPlanner builds the lossCheck of a type.
-type lossPlanner struct {
-	roundTrip bool // see ForRoundTrip
-	planned   map[reflect.Type]*lossCheck
+const orOmit = "or omit it with the tag `json:\"-\"`"
 
-	mayLose       bool
-	leavesNoTrace bool // see typeInfo.lossLeavesNoTrace
+// A lossFinder walks through a value that has been encoded, which proves that it has no cycle.
+type lossFinder struct {
+	roundTrip  bool // see ForRoundTrip
+	checksText bool // the JSON has U+FFFD
+	exact      bool // see CheckExact
 
-	hasLoneAppendText bool // see typeInfo
+	// typed says that the reader has an interface where the value has one. That is not known of a payload such as a
+	// map[string]any, with which a caller may stand in for any struct.
+	typed bool
 }
 
-// planLossCheck sets ti.loss, unless no value of the type can lose a part.
-func (ti *typeInfo) planLossCheck(roundTrip bool) {
-	p := lossPlanner{roundTrip: roundTrip, planned: map[reflect.Type]*lossCheck{}}
-	if c := p.plan(ti.typ); p.mayLose {
-		ti.loss, ti.lossLeavesNoTrace = c, p.leavesNoTrace
+// lossError returns an error if a part of *p would not arrive. encoded is the JSON of *p.
+func (ti *typeInfo) lossError(p any, encoded []byte) error {
+	f := lossFinder{roundTrip: ti.roundTrip, typed: ti.roundTrip, checksText: (ti.risks.text || ti.risks.untraced) && hasReplacement(encoded)}
+	if !ti.risks.untraced && !f.checksText {
+		return nil
 	}
-	ti.hasLoneAppendText = p.hasLoneAppendText
+	return ti.describeLoss(f.find(ti.loss, reflect.ValueOf(p).Elem()))
 }
 
-// plan returns the check of t, or nil if t needs none.
-func (p *lossPlanner) plan(t reflect.Type) *lossCheck {
-	if c, ok := p.planned[t]; ok || isSyncType(t) {
-		return c
+func (ti *typeInfo) describeLoss(l *loss) error {
+	if l == nil {
+		return nil
 	}
-	c := &lossCheck{}
-	p.planned[t] = c // t may contain itself
+	return fmt.Errorf("codec: %s%.200s %s", ti.typ, l.path, l.why)
+}
 
-	if k := t.Kind(); k != reflect.Interface && k != reflect.Pointer && userjson.Marshals(reflect.PointerTo(t)) {
-		c.cut, c.byPointer = embeddedFault(t, false) != nil, !userjson.Marshals(t)
-		if c.cut {
-			p.mayLose, p.leavesNoTrace = true, true
-			return c
-		}
-		if !hasText(t) { // it is written without its method
-			c.byPointer, p.hasLoneAppendText = false, true
-		} else if !c.byPointer {
-			p.planned[t] = nil
+func hasReplacement(encoded []byte) bool {
+	return bytes.Contains(encoded, []byte("\ufffd")) || bytes.Contains(encoded, []byte(`\ufffd`))
+}
+
+// CheckExact returns an error if the JSON of v lacks something that tells v from other values. A value that is compared
+// by its JSON, such as that of a pattern, must pass this check. Unlike Append, it refuses a set field with the tag "-",
+// and allows any type in an interface. The invalid Value stands for nil.
+func CheckExact(v reflect.Value) error {
+	if !v.IsValid() || !v.CanInterface() {
+		return nil
+	}
+
+	ti, v := typeInfoOf(v.Type()), addressable(v) // so that pointer methods apply, as in JSON
+	encoded, err := ti.appendRecovering(nil, v.Addr().Interface())
+	if err != nil {
+		return ti.encodeError(err)
+	}
+	return ti.describeLoss(lossFinder{exact: true, checksText: hasReplacement(encoded)}.find(ti.loss, v))
+}
+
+// find returns a part of v that would be lost, or nil.
+func (f lossFinder) find(c *lossCheck, v reflect.Value) *loss {
+	switch {
+	case c == nil:
+		return nil
+	case c.methods == noMethods:
+		return f.findInParts(c, v)
+	case !v.CanInterface(): // an embedded field with a name in its tag, whose methods JSON cannot call either
+		return nil
+	case c.methods == onlyUnmarshals:
+		l := f.findInParts(c, v)
+		if l != nil && !f.exact && f.tryRoundTrip(v, true) == nil {
 			return nil
 		}
+		return l
 	}
-
-	switch t.Kind() {
-	case reflect.Interface:
-		c.unreadable = p.roundTrip && t.NumMethod() > 0
-		p.mayLose, p.leavesNoTrace = true, true // it may hold any type
-		return c
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		c.elem = p.plan(t.Elem())
-	case reflect.Struct:
-		fields, _ := userjson.Fields(t)
-		c.opaque = len(fields) == 0 && hasDataFields(t)
-		p.mayLose = p.mayLose || c.opaque
-		for _, f := range fields {
-			if check := p.plan(f.Type); check != nil {
-				c.fields = append(c.fields, fieldLossCheck{f, check})
-			}
-		}
-	}
-
-	if !c.opaque && c.elem == nil && c.fields == nil {
-		p.planned[t] = nil
-	}
-	return p.planned[t]
+	return f.findInMarshaler(c, v)
 }
 
-// lossError returns an error if a part of *p would not arrive. encoded is the JSON of *p; its
-// existence proves that the value has no cycle.
-func (ti *typeInfo) lossError(p any, encoded []byte) error {
-	// An opaque struct is written as {}, so most values need not be walked.
-	if ti.loss == nil || !ti.lossLeavesNoTrace && !bytes.Contains(encoded, []byte("{}")) {
-		return nil
-	}
-
-	switch path, lost := ti.loss.find(reflect.ValueOf(p).Elem()); {
-	case lost == nil:
-		return nil
-	case lost.Kind() == reflect.Interface:
-		return fmt.Errorf("codec: %s%s cannot be sent to another node unless it is nil: JSON cannot be decoded into the interface %s: use a string or a concrete type, or omit the field with the tag `json:\"-\"`", ti.typ, path, lost)
-	case embeddedFault(lost, false) != nil && path == "":
-		return embeddedFault(lost, false)
-	case embeddedFault(lost, false) != nil:
-		return fmt.Errorf("%w (it is in %s%s)", embeddedFault(lost, false), ti.typ, path)
-	case userjson.Marshals(reflect.PointerTo(lost)):
-		return fmt.Errorf("codec: %s%s would arrive empty on another node: only *%s marshals itself, and a value in a map or an interface has no address: use a pointer there", ti.typ, path, lost)
-	default:
-		return fmt.Errorf("codec: %s%s would arrive empty on another node: %s exports no field with data: use a type with exported fields or with MarshalJSON and UnmarshalJSON, or omit the field with the tag `json:\"-\"`", ti.typ, path, lost)
-	}
-}
-
-// find returns the path and the type of a part of v that would be lost. The type is nil if there is
-// no such part.
-func (c *lossCheck) find(v reflect.Value) (path string, lost reflect.Type) {
-	if c == nil || !v.IsValid() {
-		return "", nil
-	}
-	if c.byPointer && v.CanAddr() && !c.cut {
-		return "", nil
-	}
-	if c.opaque && holdsData(v) || c.cut && cutField(v) != "" || c.unreadable && !v.IsNil() && !isNilPointer(v.Elem()) {
-		return "", v.Type()
-	}
-
+func (f lossFinder) findInParts(c *lossCheck, v reflect.Value) *loss {
 	switch v.Kind() {
+	case reflect.String:
+		if f.checksText && !utf8.ValidString(v.String()) {
+			return lossf("would arrive changed: its text is not valid UTF-8: use a []byte for other data")
+		}
 	case reflect.Interface:
-		if !v.IsNil() {
-			return typeInfoOf(v.Elem().Type()).loss.find(v.Elem())
+		if !v.IsNil() && !isNilPointer(v.Elem()) {
+			return f.findInInterface(v)
 		}
 	case reflect.Pointer:
-		return c.elem.find(v.Elem())
+		if v.IsNil() {
+			return nil
+		}
+		if target := v.Elem(); mayBeNull(target.Type()) && target.IsNil() {
+			return lossf("points to nil, and would arrive as nil itself: point to an empty value, or leave the pointer nil")
+		}
+		return f.find(c.elem, v.Elem())
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			if path, lost := c.elem.find(v.Index(i)); lost != nil {
-				return fmt.Sprintf("[%d]%s", i, path), lost
+			if l := f.find(c.elem, v.Index(i)); l != nil {
+				return l.within("[%d]", i)
 			}
 		}
 	case reflect.Map:
-		for entry := v.MapRange(); entry.Next(); {
-			if path, lost := c.elem.find(entry.Value()); lost != nil {
-				return fmt.Sprintf("[%v]%s", entry.Key(), path), lost
-			}
-		}
+		return f.findInMap(c, v)
 	case reflect.Struct:
-		return c.findInFields(v)
+		return f.findInFields(c, v)
 	}
-	return "", nil
+	return nil
 }
 
-func (c *lossCheck) findInFields(v reflect.Value) (path string, lost reflect.Type) {
-	for _, f := range c.fields {
-		field, err := v.FieldByIndexErr(f.Index)
+func (f lossFinder) findInInterface(v reflect.Value) *loss {
+	dynamic := v.Elem()
+	if l := f.find(typeInfoOf(dynamic.Type()).loss, dynamic); l != nil {
+		return l
+	}
+
+	switch {
+	case v.NumMethod() > 0 && f.roundTrip: // otherwise a reader with another type may decode it
+		return lossf("cannot be sent to another node unless it is nil: JSON cannot be decoded into the interface %s: use a string or a concrete type, "+orOmit, v.Type())
+	case v.NumMethod() > 0 || !f.typed || f.exact:
+		return nil
+	}
+
+	switch dynamic.Type() {
+	case reflect.TypeFor[bool](), reflect.TypeFor[float64](), reflect.TypeFor[string](), reflect.TypeFor[[]any](), reflect.TypeFor[map[string]any]():
+		return nil
+	}
+	return lossf("would arrive as another type than %s: an interface keeps only bool, float64, string, []any and map[string]any: "+
+		"convert the value, or use a concrete type or json.RawMessage instead of the interface", dynamic.Type())
+}
+
+func (f lossFinder) findInMap(c *lossCheck, v reflect.Value) *loss {
+	for entry := v.MapRange(); entry.Next(); {
+		var l *loss
+		if v.Type().Key().Kind() != reflect.String {
+			l = f.find(c.key, entry.Key())
+		} else if f.checksText { // encoding/json ignores the methods of such a key
+			l = f.findInParts(c.key, entry.Key())
+		}
+
+		if l == nil && c.elem != nil {
+			l = f.find(c.elem, entry.Value())
+		}
+		if l != nil {
+			return l.within("[%v]", entry.Key())
+		}
+	}
+	return nil
+}
+
+func (f lossFinder) findInFields(c *lossCheck, v reflect.Value) *loss {
+	f.typed = true
+	for i := range c.fields {
+		sent := &c.fields[i]
+		field, err := v.FieldByIndexErr(sent.Index)
 		if err != nil { // an embedded pointer is nil
 			continue
 		}
-		if f.OmitZero && reportsZero(field) {
+		if l := f.find(sent.check, field); l != nil && !(sent.OmitZero && reportsZero(field)) {
+			return l.within(".%s", sent.Path)
+		}
+	}
+
+	for i := range c.unsent {
+		unsent := &c.unsent[i]
+		if unsent.cause == declared && !f.exact || unsent.cause == unsettable && !f.roundTrip {
 			continue
 		}
-		if path, lost := f.check.find(field); lost != nil {
-			return "." + f.Path + path, lost
+		if field, err := v.FieldByIndexErr(unsent.index); err == nil && holdsData(field) {
+			return unsent.loss(v.Type()).within(".%s", unsent.path)
 		}
 	}
-	return "", nil
+	return nil
 }
 
-// cutField returns the name of a non-zero exported field of v that stands beside an embedded type
-// with a marshalling method, or "".
-func cutField(v reflect.Value) string {
-	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
-		f := v.Type().Field(i)
-		isMarshaler := f.Anonymous && userjson.Marshals(pointerTo(f.Type))
-		if !isMarshaler && f.IsExported() && f.Tag.Get("json") != "-" && holdsData(v.Field(i)) {
-			return f.Name
+// loss describes the loss of the field in the struct t.
+func (u *unsentField) loss(t reflect.Type) *loss {
+	switch u.cause {
+	case hidden:
+		return lossf("is set, and would not arrive: another field has its name in JSON: give it a name of its own in a tag, " + orOmit)
+	case declared:
+		return lossf("cannot be compared, because JSON does not keep it: leave it zero, or remove its tag `json:\"-\"`")
+	case unsettable:
+		return lossf("cannot be decoded: it is an embedded pointer to an unexported struct: export the struct, or embed it without a pointer")
+	}
+	return lossf("is set, and would not arrive: it is unexported: export it, give %s MarshalJSON and UnmarshalJSON, "+orOmit, t)
+}
+
+// findInMarshaler is find for a type that writes its own JSON or text.
+func (f lossFinder) findInMarshaler(c *lossCheck, v reflect.Value) *loss {
+	switch t := v.Type(); {
+	case c.byPointer && !v.CanAddr():
+		if holdsData(v) && f.tryRoundTrip(v, true) != nil {
+			return lossf("would not arrive: only *%s marshals itself, and a value in a map or an interface has no address: use a pointer there", t)
+		}
+	case t == timeType:
+		at, _ := reflect.TypeAssert[time.Time](v)
+		if _, offset := at.Zone(); offset%60 != 0 {
+			return lossf("would arrive as another instant: JSON cannot write the seconds of its offset from UTC: convert it with its method UTC")
+		}
+	case t == bigFloatType:
+		if number, _ := reflect.TypeAssert[*big.Float](v.Addr()); losesDigits(number) {
+			return lossf("would arrive rounded: a big.Float is decoded with 64 bits: use a big.Rat or a string")
+		}
+	case c.methods == embedsMethods:
+		return f.findBesideEmbedded(v)
+	case c.methods == onlyMarshals:
+		return f.tryRoundTrip(v, f.roundTrip)
+	case f.checksText:
+		if encoded, _ := json.Marshal(interfaceOf(v)); hasReplacement(encoded) && f.tryRoundTrip(v, false) != nil {
+			return lossf("would arrive changed: its text is not valid UTF-8: use a []byte for other data")
 		}
 	}
-	return ""
+	return nil
+}
+
+// findBesideEmbedded checks a struct that may have its methods from an embedded field.
+func (f lossFinder) findBesideEmbedded(v reflect.Value) *loss {
+	embedded := 0
+	for field, value := range v.Fields() {
+		if embedsMarshaler(field) {
+			if embedded++; embedded == 1 {
+				continue
+			}
+		}
+		if (f.exact || !isDeclaredUnsent(field)) && mayHoldData(v.Type(), field) && holdsData(value) && f.tryRoundTrip(v, true) != nil {
+			return lossf("would arrive without %s: the method of an embedded type writes only that type: give the embedded field a name, or give %s MarshalJSON and UnmarshalJSON", field.Name, v.Type())
+		}
+	}
+	return nil
+}
+
+// tryRoundTrip encodes and decodes v, and returns a loss if it comes back changed. An error of the decoding counts only
+// with mustDecode: a reader reports it too, and one with another type may succeed.
+func (f lossFinder) tryRoundTrip(v reflect.Value, mustDecode bool) (l *loss) {
+	l = lossf("would arrive changed: %s does not read what it writes: give it both MarshalJSON and UnmarshalJSON", v.Type())
+	defer func() { _ = recover() }() // a method of the type has panicked
+
+	back := reflect.New(v.Type())
+	encoded, err := json.Marshal(interfaceOf(v))
+	if err == nil {
+		err = json.Unmarshal(encoded, back.Interface())
+	}
+	if err != nil && !mustDecode || err == nil && sameData(v, back.Elem(), f.exact, 0) {
+		return nil
+	}
+	return l
+}
+
+// binaryLossError is lossError for a value that its MarshalBinary has written.
+func (ti *typeInfo) binaryLossError(p any) error {
+	v := reflect.Indirect(reflect.ValueOf(p).Elem())
+	if v.Kind() != reflect.Struct || !isPromoted(v.Type(), "MarshalBinary") {
+		return nil
+	}
+
+	for field, value := range v.Fields() {
+		if !embedsMarshaler(field) && !isDeclaredUnsent(field) && mayHoldData(v.Type(), field) && holdsData(value) {
+			return ti.describeLoss(lossf("would arrive without %s: the MarshalBinary of an embedded type writes only that type: give the embedded field a name", field.Name))
+		}
+	}
+	return nil
+}
+
+// losesDigits reports whether a number comes back from JSON with other digits.
+func losesDigits(number *big.Float) bool {
+	var back big.Float
+	text, _ := number.MarshalText() // it cannot fail
+	return number.Prec() > 64 && (back.UnmarshalText(text) != nil || back.Text('g', -1) != string(text))
+}
+
+// interfaceOf returns v with the methods that encoding/json finds at its place.
+func interfaceOf(v reflect.Value) any {
+	if v.CanAddr() {
+		v = v.Addr()
+	}
+	return v.Interface()
 }
 
 // reportsZero reports whether v has a method IsZero that returns true.
@@ -192,38 +305,10 @@ func reportsZero(v reflect.Value) bool {
 	}
 
 	if v.Kind() != reflect.Pointer { // the method may have a pointer receiver
-		p := reflect.New(v.Type())
-		p.Elem().Set(v)
-		v = p
+		v = addressable(v).Addr()
 	}
 	z, ok := v.Interface().(interface{ IsZero() bool })
 	return ok && z.IsZero()
 }
 
 func isNilPointer(v reflect.Value) bool { return v.Kind() == reflect.Pointer && v.IsNil() }
-
-// holdsData reports whether v differs from its zero value in more than the state of locks.
-func holdsData(v reflect.Value) bool {
-	if isSyncType(v.Type()) {
-		return false
-	}
-	if v.Kind() != reflect.Struct {
-		return !v.IsZero()
-	}
-
-	for i := range v.NumField() {
-		if holdsData(v.Field(i)) {
-			return true
-		}
-	}
-	return false
-}
-
-// isSyncType reports whether t is a struct of package sync, or points to one. Its state has no
-// meaning in another process, and reading it would be a data race.
-func isSyncType(t reflect.Type) bool {
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	return t.Kind() == reflect.Struct && t.PkgPath() == "sync"
-}

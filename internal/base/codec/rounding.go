@@ -1,64 +1,52 @@
 package codec
 
-import "iter"
+import (
+	"bytes"
+	"strconv"
+)
 
-// exactDigits is the most digits that a float64 holds for every integer.
-const exactDigits = 15
+// The most digits that a float32 and a float64 hold for every number.
+const (
+	exactDigits32 = 6
+	exactDigits64 = 15
+)
 
-// rounding returns a Change if decoding a payload into the value that p points to has rounded an integer. That happens to
-// large ones in an interface, which become float64.
-func (ti *typeInfo) rounding(data []byte, p any) *Change {
-	if !ti.mayRound(data) {
-		return nil
-	}
-
-	again, err := ti.appendJSON(nil, p)
-	if err != nil {
-		return nil
-	}
-	kept := map[string]bool{}
-	for digits := range longIntegers(again) {
-		kept[string(digits)] = true
-	}
-
-	for digits := range longIntegers(data[1:]) {
-		if !kept[string(digits)] {
-			return &Change{typ: ti.typ, rounded: true}
+// roundedNumber returns a number in a JSON value that a float of the given size would not hold, or nil. For a float64,
+// only integers count: a fraction is expected to become the nearest float.
+func roundedNumber(value []byte, bits int) []byte {
+	for i := 0; i < len(value); {
+		switch c := value[i]; {
+		case c == '"':
+			i = skipString(value, i)
+		case '0' <= c && c <= '9':
+			end := skipValue(value, i)
+			if isRounded(value[i:end], bits) {
+				return value[i:end]
+			}
+			i = end
+		default:
+			i++
 		}
 	}
 	return nil
 }
 
-// mayRound reports whether the type may have an interface, and the payload has an integer that a float64 may not hold.
-func (ti *typeInfo) mayRound(data []byte) bool {
-	if ti.lossLeavesNoTrace && data[0] == TagJSON {
-		for range longIntegers(data[1:]) {
-			return true
-		}
+func isRounded(number []byte, bits int) bool {
+	if len(number) <= exactDigits32 && !bytes.ContainsAny(number, "eE") || bits == 64 && (len(number) <= exactDigits64 || bytes.ContainsAny(number, ".eE")) {
+		return false
 	}
-	return false
-}
 
-// longIntegers yields the digits of the integers in valid JSON that have more than exactDigits.
-func longIntegers(text []byte) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		for i := 0; i < len(text); i++ {
-			switch c := text[i]; {
-			case c == '"':
-				for i++; i < len(text) && text[i] != '"'; i++ {
-					if text[i] == '\\' {
-						i++
-					}
-				}
-			case '0' <= c && c <= '9':
-				begin, isInteger := i, true
-				for ; i < len(text) && text[i] != ',' && text[i] != ']' && text[i] != '}' && text[i] > ' '; i++ {
-					isInteger = isInteger && '0' <= text[i] && text[i] <= '9'
-				}
-				if isInteger && i-begin > exactDigits && !yield(text[begin:i]) {
-					return
-				}
-			}
+	// A float is written with the fewest digits that identify it, and an integer with all of them.
+	v, _ := strconv.ParseFloat(string(number), bits) // encoding/json has refused a number that is out of range
+	var room [32]byte
+	if bytes.Equal(appendFloat(room[:0], v, bits), number) {
+		return false
+	}
+	written := normalizeNumber(string(number))
+	for _, text := range []string{strconv.FormatFloat(v, 'e', -1, bits), strconv.FormatFloat(v, 'e', -1, 64), strconv.FormatFloat(v, 'e', 40, 64)} {
+		if normalizeNumber(text) == written {
+			return false
 		}
 	}
+	return true
 }

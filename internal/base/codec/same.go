@@ -27,7 +27,10 @@ func Same(t reflect.Type, a, b []byte) bool {
 	}
 
 	x, y := reflect.New(t).Interface(), reflect.New(t).Interface()
-	return DecodeAny(a, x) == nil && DecodeAny(b, y) == nil && reflect.DeepEqual(x, y)
+	if DecodeAny(a, x) != nil || DecodeAny(b, y) != nil { // t would hide a difference
+		return sameJSON(a, b)
+	}
+	return reflect.DeepEqual(x, y)
 }
 
 // sameJSON reports whether two payloads have the same JSON value. Numbers are compared exactly,

@@ -17,8 +17,7 @@ import (
 //   - structs with exported fields next to an embedded type whose marshalling method is promoted,
 //     so that it stands for the whole struct.
 //
-// Other parts that encoding/json drops are no fault: a mutex or a cache next to exported fields is
-// intended. Append judges the exported fields by their values; see lossCheck.
+// Append judges the other parts that encoding/json drops by their values; see lossCheck.
 func (o Of[T]) DecodeFault() error { return o.lookup().fault }
 
 // EncodeFault returns the reason why no T can be sent to another node, or nil. Beyond DecodeFault,
@@ -116,16 +115,17 @@ func arrivesEmpty(t reflect.Type, outer []reflect.Type) bool {
 	return hasDataFields(t)
 }
 
-// hasDataFields reports whether a struct has fields that take memory, and none with the tag "-".
+// hasDataFields reports whether a struct has fields that may hold data, and none with the tag "-". A protobuf message
+// without fields is judged by its values.
 func hasDataFields(t reflect.Type) bool {
 	data := false
 	for f := range t.Fields() {
-		if f.Tag.Get("json") == "-" {
+		if isDeclaredUnsent(f) {
 			return false // the author has chosen what is sent
 		}
-		data = data || f.Name != "_" && f.Type.Size() > 0
+		data = data || mayHoldData(t, f)
 	}
-	return data
+	return data && !isProtobufMessage(t)
 }
 
 // embeddedFault returns an error if t would lose exported fields because its marshalling method is

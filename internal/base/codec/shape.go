@@ -10,15 +10,20 @@ import (
 	"github.com/distgear/distgear/internal/base/userjson"
 )
 
-// A shape has the names that a type reads from JSON, at every depth. The shape of a type that reads no names, or that
-// unmarshals itself, is nil.
+// A shape says what a type takes of JSON, at every depth. It is nil if encoding/json reports all that the type cannot
+// take, or if the type unmarshals itself.
 type shape struct {
 	isStruct bool
 	fields   []shapeField   // of a struct, in the order in which they are written
 	byName   map[string]int // indices into fields
 	dropped  []string       // names that the struct ignores on purpose
 
-	elem *shape // of a slice, array or map
+	elem     *shape // of a slice, array or map
+	elemType reflect.Type
+	isArray  bool
+	length   int // of an array, which ignores further elements
+
+	floatBits int // of a float, or of an interface, whose numbers are float64
 }
 
 type shapeField struct {
@@ -30,16 +35,17 @@ type shapeField struct {
 
 // shapePlanner builds the shape of a type.
 type shapePlanner struct {
-	planned   map[reflect.Type]*shape
-	hasFormer bool
-	faults    []error
+	planned     map[reflect.Type]*shape
+	hasFormer   bool
+	mayLookZero bool
+	faults      []error
 }
 
-// planShape sets ti.shape and ti.hasFormerNames. It returns the faults of the type's tags.
+// planShape sets ti.shape and what follows from it. It returns the faults of the type's tags.
 func (ti *typeInfo) planShape() error {
 	p := shapePlanner{planned: map[reflect.Type]*shape{}}
 	ti.shape = p.plan(ti.typ)
-	ti.hasFormerNames = p.hasFormer
+	ti.hasFormerNames, ti.needsSetMarks = p.hasFormer, p.mayLookZero
 	return errors.Join(p.faults...)
 }
 
@@ -62,9 +68,16 @@ func (p *shapePlanner) plan(t reflect.Type) *shape {
 		s = p.plan(t.Elem())
 	case reflect.Slice, reflect.Array, reflect.Map:
 		p.planned[t] = s // t may contain itself
-		if s.elem = p.plan(t.Elem()); s.elem == nil {
+		if s.elemType, s.isArray = t.Elem(), t.Kind() == reflect.Array; s.isArray {
+			s.length = t.Len()
+		}
+		if s.elem = p.plan(t.Elem()); s.elem == nil && !s.isArray {
 			s = nil
 		}
+	case reflect.Float32:
+		s.floatBits = 32
+	case reflect.Float64, reflect.Interface:
+		s.floatBits = 64
 	case reflect.Struct:
 		p.planned[t] = s
 		p.planStruct(s, t)
@@ -80,6 +93,7 @@ func (p *shapePlanner) planStruct(s *shape, t reflect.Type) {
 	s.isStruct, s.byName = true, map[string]int{}
 	for i, f := range userjson.FieldsInOrder(t) {
 		s.byName[f.Name] = i
+		p.mayLookZero = p.mayLookZero || mayLookZero(f.Type)
 		s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type)})
 	}
 	p.readTags(s, t, t, nil)
@@ -149,14 +163,23 @@ func (s *shape) formerField(name string) *shapeField {
 	return nil
 }
 
+// drops reports whether the struct ignores a name on purpose.
+func (s *shape) drops(name string) bool {
+	return containsFold(s.dropped, name) || slices.Contains(s.dropped, "*")
+}
+
 func containsFold(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
 }
 
-// knowsAll reports whether the JSON value at b[i:] has only names that are spelt exactly as those of the shape. If so,
-// it also returns the end of the value. It does not allocate.
+// knowsAll reports whether the JSON value at b[i:] has only names that are spelt exactly as those of the shape, and
+// no element or digit too many. If so, it also returns the end of the value. It does not allocate.
 func (s *shape) knowsAll(b []byte, i, depth int) (end int, ok bool) {
-	if i = skipSpace(b, i); s == nil || i >= len(b) || b[i] != '{' && b[i] != '[' {
+	if i = skipSpace(b, i); s != nil && s.floatBits != 0 {
+		end = skipValue(b, i)
+		return end, roundedNumber(b[i:end], s.floatBits) == nil
+	}
+	if s == nil || i >= len(b) || b[i] != '{' && b[i] != '[' {
 		return skipValue(b, i), true
 	}
 	if depth > maxDepth {
@@ -174,6 +197,8 @@ func (s *shape) knowsAll(b []byte, i, depth int) (end int, ok bool) {
 				}
 			}
 			inner = s.fields[expected].shape
+		} else if s.isArray && expected >= s.length {
+			return 0, false
 		}
 		if c.i, ok = inner.knowsAll(b, c.i, depth+1); !ok {
 			return 0, false

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync"
 	"time"
+	"unsafe"
 
 	"github.com/distgear/distgear/internal/base/userjson"
 )
@@ -42,16 +43,20 @@ type typeInfo struct {
 	fields     []field // set for a struct of scalars
 	fault      error   // why values cannot be sent
 
-	loss              *lossCheck // nil if no value can lose a part
-	lossLeavesNoTrace bool       // a part may be lost although the JSON has no {}
-	hasLoneAppendText bool       // the type, or one within it, has AppendText and cannot read that text
+	loss      *lossCheck // nil if no value can lose a part
+	risks     lossRisks
+	roundTrip bool // see ForRoundTrip
 
 	known     knownFields // nil unless the type is a struct that JSON writes by its fields, or points to one
 	unknownAt []int       // the index of its UnknownFields; nil if it has none
 
 	shape          *shape // nil unless the type reads names from JSON
 	hasFormerNames bool   // a field in shape has the option "was"
+	needsSetMarks  bool   // a field in shape may look zero although it is set
 }
+
+// at returns the address of a value as a pointer to the type.
+func (ti *typeInfo) at(p unsafe.Pointer) any { return reflect.NewAt(ti.typ, p).Interface() }
 
 // typeInfos caches the typeInfo of each type, as encoding/json caches its encoders. It never
 // shrinks; the number of types in the program bounds it.
@@ -67,7 +72,7 @@ func typeInfoOf(t reflect.Type) *typeInfo {
 
 func newTypeInfo(t reflect.Type) *typeInfo {
 	ti := &typeInfo{typ: t, op: opJSON, copies: copiesByAssignment(t)}
-	ti.planLossCheck(false)
+	ti.planLossCheck()
 	ti.planUnknown()
 	if ti.fault = cmp.Or(faultOf(t), ti.planShape()); ti.fault != nil {
 		ti.op = opRefused

@@ -69,12 +69,6 @@ func (ti *typeInfo) appendWithUnknown(dst []byte, p any) ([]byte, error) {
 	return out, err
 }
 
-// KeepsUnknown reports whether values of T keep their unknown part.
-func (o Of[T]) KeepsUnknown() bool { return o.lookup().unknownAt != nil }
-
-// DropsUnknown reports whether T is a struct that does not keep its unknown part.
-func (o Of[T]) DropsUnknown() bool { return o.lookup().known != nil && !o.KeepsUnknown() }
-
 // UnknownIn returns the part of a value's JSON that T lacks.
 func (o Of[T]) UnknownIn(data []byte) UnknownFields {
 	ti := o.lookup()
@@ -82,19 +76,6 @@ func (o Of[T]) UnknownIn(data []byte) UnknownFields {
 		return ""
 	}
 	return ti.known.unknownIn(ti.withCurrentNames(data))
-}
-
-// WithUnknown adds the unknown part of an earlier value to data, the JSON of v. It returns data itself
-// if v has an unknown part of its own. It is not inlined, so that only its own copy of v escapes to
-// the heap.
-//
-//go:noinline
-func (o Of[T]) WithUnknown(data []byte, v T, earlier UnknownFields) []byte {
-	ti := o.lookup()
-	if own := ti.unknownField(&v); own != nil && *own != "" {
-		return data
-	}
-	return ti.known.merge(data, []byte(earlier))
 }
 
 // knownFields has the members of a struct by their JSON names.

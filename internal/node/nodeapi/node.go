@@ -27,7 +27,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/hub/pool"
 	"github.com/distgear/distgear/internal/ledger"
@@ -75,7 +74,9 @@ type Node struct {
 
 	Execution
 
-	Losses    codec.LossLog
+	// ReadUnknown has an *atomic.Bool for each reflect.Type of a map's values. It outlasts the handles of maps.
+	ReadUnknown sync.Map
+
 	Meters    observe.Meters
 	Tracer    observe.Tracer        // nil if the node does not trace
 	TaskScope *observe.Scope        // of the attempts of tasks

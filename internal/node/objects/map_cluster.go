@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -20,8 +18,6 @@ type clusterMap struct {
 	m     *MapCore
 	near  nearCache
 	calls sync.Pool // of *mapCall
-
-	mayDropFields atomic.Bool // warnOfDroppedFields has not warned yet, and the type of the values gives it reason
 }
 
 func newClusterMap(m *MapCore) *clusterMap {
@@ -31,7 +27,6 @@ func newClusterMap(m *MapCore) *clusterMap {
 
 	c := &clusterMap{m: m}
 	c.calls.New = func() any { return &mapCall{m: m, key: m.keys.newPointer()} }
-	c.mayDropFields.Store(m.values.dropsUnknown())
 	return c
 }
 
@@ -76,9 +71,6 @@ func (c *clusterMap) perform(ctx context.Context, op *MapOp, call *mapCall) (a M
 			return a, value, err
 		}
 	}
-	if op.hasValue() && op.Verb != proto.VerbMapLoadOrStore {
-		c.warnOfDroppedFields(call.key)
-	}
 
 	o := proto.Op{Verb: op.Verb, Key: call.sentKey, Val: call.sentValue, A: op.Rev, B: uint64(op.TTL)}
 	if op.Keep {
@@ -120,23 +112,6 @@ func (m *MapCore) ifValid(value *nearValue) *nearValue {
 		return value
 	}
 	return nil
-}
-
-// warnOfDroppedFields is called with a key pointer before that key is stored. It warns, once, if the node has
-// read a value of the key with fields that the type of the values lacks and does not keep.
-func (c *clusterMap) warnOfDroppedFields(key any) {
-	if !c.mayDropFields.Load() {
-		return
-	}
-	value := c.nearAt(key)
-	if value == nil || len(value.encoded) == 0 || value.encoded[0] != codec.TagJSON {
-		return
-	}
-
-	if c.m.values.hasUnknown(value.encoded[1:]) && c.mayDropFields.Swap(false) {
-		c.m.Node.Logger.Warn("a value that is replaced has fields that this program's type lacks, and they are lost; embed shared.Unknown to keep them",
-			"name", c.m.Name, "type", c.m.valueType.String())
-	}
 }
 
 // Event implements ledger.Sink.

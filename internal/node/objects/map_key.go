@@ -246,8 +246,8 @@ func (c *keyCodec[K]) find(in *sync.Map, key any) any {
 }
 
 func (c *keyCodec[K]) recode(payload []byte) (key any, encoded []byte, err error) {
-	k, err := c.codec.New(payload)
-	if err != nil {
+	k, change := c.codec.Read(payload)
+	if err := change.DecodeError(); err != nil {
 		return nil, nil, err
 	}
 

@@ -203,9 +203,6 @@ func (m *MapCore) compareStoredKeys(ctx context.Context) (strays map[string]stri
 	if misfit != "" && fitting == 0 || len(strays) > 0 && m.form.mayOmit {
 		return nil, m.keyMismatch(misfit)
 	}
-	if len(strays) > 0 {
-		m.Node.Logger.Warn("a map has keys whose fields differ from this program's, which cannot find them", "name", m.Name, "example", misfit)
-	}
 	return strays, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -29,6 +30,8 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 		m.keys.rules = newKeyRules(core.keyType, m.keys.codec.EncodeFault())
 		m.values.m, m.values.codec = core, codec.ForRoundTrip[V]()
 		m.values.sharesDecoded = m.values.codec.Copies()
+		readUnknown, _ := h.Node.ReadUnknown.LoadOrStore(core.valueType, new(atomic.Bool))
+		m.values.readUnknown = readUnknown.(*atomic.Bool)
 
 		core.typed, core.rules, core.keys, core.values = m, &m.keys.rules, &m.keys, &m.values
 	})
@@ -51,7 +54,7 @@ func (m *Map[K, V]) LoadNear(key K) (v V, rev uint64, ok bool, err error) {
 		if value == nil {
 			return v, 0, false, nil
 		}
-		v, err = AsSent(core.Base, m.values.codec, *valueIn[V](value), 0)
+		v, err = AsReceived(core.Base, m.values.codec, *valueIn[V](value))
 		return v, value.rev, true, err
 	}
 
@@ -106,6 +109,10 @@ func (m *Map[K, V]) Call(ctx context.Context, op MapOp, key K, value V) (a MapAn
 }
 
 func (m *Map[K, V]) callHub(ctx context.Context, op *MapOp, key K, value V) (a MapAnswer, found foundValue, err error) {
+	if replaces := op.Verb == proto.VerbMapStore || op.Verb == proto.VerbMapCompareAndSwap && op.Rev != 0; replaces && m.values.readUnknown.Load() {
+		return m.replaceKeeping(ctx, op, key, value)
+	}
+
 	call := m.Core.cluster.newCall(op.Verb)
 	*call.key.(*K) = key
 
@@ -132,7 +139,7 @@ func (m *Map[K, V]) callAlone(ctx context.Context, op *MapOp, key K, value V) (a
 			return a, nil, err
 		}
 	}
-	if op.hasValue() && m.Core.Node.Encoded {
+	if op.hasValue() {
 		if value, err = AsSent(m.Core.Base, m.values.codec, value, len(o.key)); err != nil {
 			return a, nil, err
 		}

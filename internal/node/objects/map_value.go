@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/distgear/distgear/internal/base/codec"
@@ -43,11 +44,6 @@ type foundValue struct {
 // anyValues is a valueCodec of any type.
 type anyValues interface {
 	encodeFault() error
-	dropsUnknown() bool
-
-	// hasUnknown reports whether the JSON of a value has fields that the type lacks.
-	hasUnknown(text []byte) bool
-
 	unwrap(c *cell) any
 	encodeCell(c *cell) ([]byte, error)
 	decodeCell(payload []byte) (*cell, error)
@@ -61,13 +57,15 @@ type valueCodec[V any] struct {
 	codec         codec.Of[V]
 	m             *MapCore
 	sharesDecoded bool // a decoded value can be returned to several callers, because none can modify it through a copy
+
+	readUnknown *atomic.Bool // the node has read a V with fields that the type lacks; see map_keep.go
 }
 
 // open returns a value for the caller of an operation.
 func (c *valueCodec[V]) open(found foundValue) (V, error) {
 	switch {
 	case found.cell != nil:
-		return AsSent(c.m.Base, c.codec, *valueIn[V](found.cell), 0)
+		return AsReceived(c.m.Base, c.codec, *valueIn[V](found.cell))
 	case found.near != nil:
 		return c.decodeNear(found.near)
 	}
@@ -75,11 +73,17 @@ func (c *valueCodec[V]) open(found foundValue) (V, error) {
 }
 
 func (c *valueCodec[V]) decode(payload []byte) (V, error) {
-	v, err := c.codec.New(payload)
-	if err != nil {
-		err = c.m.decodeError("a value", err)
+	v, change := c.codec.Read(payload)
+	if change == nil {
+		return v, nil
 	}
-	return v, err
+	if err := change.RefusalIfKept(); err != nil {
+		var zero V
+		return zero, c.m.decodeError("a value", err)
+	}
+
+	c.readUnknown.Store(true)
+	return v, nil
 }
 
 // decodeNear returns a value of the near cache. It is decoded by the callers that need it, and not when it
@@ -96,10 +100,8 @@ func (c *valueCodec[V]) decodeNear(near *nearValue) (V, error) {
 	return v, err
 }
 
-func (c *valueCodec[V]) encodeFault() error          { return c.codec.EncodeFault() }
-func (c *valueCodec[V]) dropsUnknown() bool          { return c.codec.DropsUnknown() }
-func (c *valueCodec[V]) hasUnknown(text []byte) bool { return c.codec.UnknownIn(text) != "" }
-func (c *valueCodec[V]) unwrap(from *cell) any       { return *valueIn[V](from) }
+func (c *valueCodec[V]) encodeFault() error    { return c.codec.EncodeFault() }
+func (c *valueCodec[V]) unwrap(from *cell) any { return *valueIn[V](from) }
 
 func (c *valueCodec[V]) encodeCell(from *cell) ([]byte, error) {
 	return c.codec.Append(nil, *valueIn[V](from))

@@ -110,7 +110,6 @@ type Base struct {
 
 	sink   ledger.Sink // the object that embeds the Base; may be nil
 	pinned atomic.Bool // see pin
-	warned atomic.Bool // see CheckType
 
 	mu     sync.Mutex
 	obj    *ledger.Object // nil before the first use, after it was closed, and after ErrDestroyed was returned

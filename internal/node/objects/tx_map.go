@@ -133,10 +133,6 @@ func (p *mapPart) require(tx *Tx, e *txEntry, rev uint64) {
 
 // noteStore records that a transaction stores the value that the caller has set in e. ttl is as in a MapOp.
 func (p *mapPart) noteStore(tx *Tx, e *txEntry, ttl int64) {
-	if e.loaded != nil {
-		p.m.cluster.warnOfDroppedFields(e.key)
-	}
-
 	// After an earlier change in this transaction, KeepTTL refers to that.
 	switch keep := ttl < 0; {
 	case !keep || !e.changed:

@@ -118,7 +118,8 @@ func (m *Map[K, V]) LoadIn(tx *Tx, key K) (v V, ok bool, err error) {
 	switch {
 	case !e.exists:
 	case m.Core.alone != nil:
-		v, err = ownCopy(m.Core.Base, m.values.codec, *valueIn[V](e.value), 0)
+		v, err = AsReceived(m.Core.Base, m.values.codec, *valueIn[V](e.value))
+		v = m.Detach(v)
 	case e.changed:
 		v, err = m.values.decode(e.call.sentValue)
 	default:
@@ -152,6 +153,8 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 		} else {
 			e.value = newCell(v)
 		}
+	} else if m.values.readUnknown.Load() {
+		err = m.values.storeKeeping(tx, p, e, v)
 	} else if e.call.sentValue, err = m.values.codec.Append(e.call.sentValue[:0], v); err != nil {
 		err = fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, m.Core.Name, err)
 	}

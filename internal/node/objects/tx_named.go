@@ -269,7 +269,7 @@ func (p *namedPart) addChangesOf(steps []*NamedStep) {
 		case st.Verb == proto.VerbQueueTake:
 			exchange.A, origin = exchange.A+1, cmp.Or(origin, st)
 		case st.Verb == proto.VerbQueuePut:
-			exchange.Val, origin = binenc.AppendBytes(exchange.Val, st.payload()), st
+			exchange.Val, origin = binenc.AppendBytes(exchange.Val, codec.AsCallers(st.payload())), st
 		case st.isChange():
 			p.add(st, st.op(), true)
 		}

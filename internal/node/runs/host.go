@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/cluster"
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/membership"
@@ -29,7 +28,6 @@ type Host struct {
 
 	Pool *runner.Pool // computes inputs; nil means a new goroutine each time
 
-	Losses *codec.LossLog  // may be nil
 	Meters *observe.Meters // may be nil
 	Tracer observe.Tracer  // nil if the node does not trace
 	Keys   *seal.Ring      // nil without encryption

@@ -12,8 +12,8 @@ import (
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
-// A worker refuses a step of a durable run, or its undo, if a value of the command does not fit its type. That costs no
-// attempt. The step goes to each other worker in turn, and when all have refused it, the run is parked. The journal
+// A worker refuses a step, or its undo, if a value of the command does not fit its type. That costs no attempt. The
+// step goes to each other worker in turn, and when all have refused it, a durable run is parked. The journal
 // does not record which workers have refused, so each owner tries all workers again.
 
 // stepMisfit records the workers that have refused a step or its undo.
@@ -27,7 +27,7 @@ type stepMisfit struct {
 // passOnMisfit handles the report of a worker that has refused a command, and calls try at once. It returns false for
 // any other report.
 func (d *drive) passOnMisfit(i int, a *attempt, r *wire.Report, try func(int)) bool {
-	if d.durable == nil || !fault.IsMisfit(r) {
+	if !fault.IsMisfit(r) || d.durable == nil && !d.hasOtherWorker(i, a) {
 		return false
 	}
 
@@ -39,6 +39,16 @@ func (d *drive) passOnMisfit(i int, a *attempt, r *wire.Report, try func(int)) b
 	}
 	d.retryAfter(i, 0, try)
 	return true
+}
+
+// hasOtherWorker reports whether there is a worker that has refused neither the attempt a nor an earlier one.
+func (d *drive) hasOtherWorker(i int, a *attempt) bool {
+	refusedBy := []transport.ID{a.at.Life}
+	if m := d.steps[i].misfit; m != nil && m.undo == a.undo {
+		refusedBy = append(refusedBy, m.refusedBy...)
+	}
+	_, found := d.host.PlaceElsewhere(d.plan.Steps[i].Target, d.plan.Steps[i].Kind, refusedBy)
+	return found
 }
 
 // avoidMisfits returns at, or another worker if that one has refused the command. If there is none, it parks the run
@@ -55,6 +65,9 @@ func (d *drive) avoidMisfits(i int, undo bool, at membership.Place) (membership.
 	}
 
 	ds := d.run.durable
+	if ds == nil { // the step fails as any does that all workers refuse
+		return at, true
+	}
 	if ds.predatesValueChecks() && !m.unchecked { // its programs may always have had different types
 		m.unchecked, m.refusedBy = true, nil
 		return at, true

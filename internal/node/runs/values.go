@@ -54,7 +54,7 @@ func (e *doubtfulError) Unwrap() error { return e.error }
 func (r *Run) AcceptValue(v *StoredValue) error {
 	ds := r.durable
 	if ds == nil {
-		return v.Change.DecodeError()
+		return v.Change.Refusal()
 	}
 
 	r.mu.Lock()
@@ -81,16 +81,13 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 		if err = v.Change.DecodeError(); err != nil {
 			record(refusedReading)
 		} else {
-			ds.run.host.Losses.WarnOfCaller(ds.run.host.Log, v.What, v.Change)
 			record(strings.Join(codec.Differences(v.Type, v.Data), "\n"))
 		}
 		return "", err
 	}
 
-	host, accepted := ds.run.host, strings.Split(string(first), "\n")
-	misfit := v.Change.Misfit(accepted)
+	misfit := v.Change.Misfit(strings.Split(string(first), "\n"))
 	if misfit == nil {
-		host.Losses.Warn(host.Log, v.What, v.Change, accepted)
 		return "", nil
 	}
 	reason = fault.Clip(fmt.Sprintf("%.120s %v", v.What, misfit))
@@ -105,8 +102,6 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 	case wasRead:
 		return reason, err
 	case ds.predatesValueChecks():
-		host.Losses.Warn(host.Log, v.What, v.Change, nil)
-
 		// An unchanged handler may have lived with this value all along, and must get what it got before.
 		if err = v.Change.DecodeError(); err == nil || !v.Replayed {
 			return "", err
@@ -187,7 +182,7 @@ func (r *Run) ParkIfDoubtful(returned error) {
 func (r *Run) AcceptInput(v *StoredValue) error {
 	ds := r.durable
 	if ds == nil {
-		return v.Change.DecodeError()
+		return v.Change.Refusal()
 	}
 
 	r.mu.Lock()

@@ -19,6 +19,7 @@ type fastWorker struct {
 	session     machine.Session
 	local       *Worker // nil for a remote worker
 	unsubscribe func()  // from the changes of local's offer
+	hasRefused  bool    // a task has not fitted its types
 
 	// Only for a remote worker.
 	remote  *remoteNode
@@ -207,13 +208,24 @@ func (f *FastQueue) applyReport(w *fastWorker, j *Job, l taskqueue.Lease, rep *w
 	if e := rep.Error; e != nil {
 		r.Permanent, r.RetryAfter, r.Message = e.Flags&fault.Permanent != 0, retryAfterMillis(e), e.Message
 		r.Snoozed = fault.IsSnooze(rep)
-		r.Permanent = r.Permanent || fault.IsMisfit(rep) // the task is noted, and this process has no other version
+	}
+	if r.Misfit = fault.IsMisfit(rep); r.Misfit && !w.hasRefused {
+		f.labelRefuser(w)
 	}
 
 	f.oneReport[0] = r
 	stateOf(f).HandleReports(&f.out, w.session, f.oneReport[:])
 	f.oneReport[0] = taskqueue.Report[*Job]{}
 	return true
+}
+
+// labelRefuser gives a worker the label by which the machine keeps a refused task from it. Few workers ever need one.
+func (f *FastQueue) labelRefuser(w *fastWorker) {
+	if w.hasRefused = true; w.local != nil {
+		f.setOffer(w.session, f.offerOf(w))
+	} else {
+		w.updateOffer()
+	}
 }
 
 // retryAfterMillis returns the delay that an error asks for before the next attempt, or 0. It adds
@@ -238,6 +250,9 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 	}
 
 	switch {
+	case t.State == taskqueue.Parked && j.lastReport != nil && fault.IsMisfit(&j.lastReport.Report): // it fits no worker
+		j.cause = nil
+		_ = stateOf(f).Cancel(&f.out, t)
 	case t.State == taskqueue.Parked:
 		j.lastReport, j.cause = nil, f.parkedError(t)
 		_ = stateOf(f).Cancel(&f.out, t)

@@ -3,6 +3,7 @@ package tasks
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/distgear/distgear/internal/machine"
@@ -85,6 +86,11 @@ func (l *fastListener) Left() {
 func (f *FastQueue) setOffer(s machine.Session, o taskqueue.Offer) {
 	if f.leaving.Load() {
 		o.Slots, o.NestedSlots = 0, max(o.Slots, o.NestedSlots)
+	}
+	if w := f.workers[s]; w != nil && w.hasRefused {
+		labels := map[string]string{taskqueue.ProgramLabel: fmt.Sprint(s)}
+		maps.Copy(labels, o.Labels)
+		o.Labels = labels
 	}
 	stateOf(f).SetOffer(&f.out, s, o)
 }

@@ -77,5 +77,6 @@ func checkWritten(t reflect.Type, written []byte, strict bool) (fits bool, _ err
 
 // decodes reports whether a payload can be decoded into t.
 func decodes(t reflect.Type, payload []byte) bool {
-	return codec.DecodeAny(payload, reflect.New(t).Interface()) == nil
+	change, _ := codec.ReadAny(payload, reflect.New(t).Interface()) // it is a pointer
+	return change.DecodeError() == nil
 }

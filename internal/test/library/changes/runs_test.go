@@ -30,6 +30,10 @@ type (
 		Tax    int
 	}
 	reduced  struct{ Amount int }
+	dropping struct {
+		_      struct{} `distgear:"dropped=Tax"`
+		Amount int
+	}
 	extended struct{ Amount, Tax, Tip int }
 )
 
@@ -216,15 +220,15 @@ func TestChanged_AddedField(t *testing.T) {
 	})
 }
 
-func TestChanged_RemovedField(t *testing.T) {
+func TestChanged_RemovedFieldParksUntilDeclared(t *testing.T) {
 	forEachSource(t, func(s *site, from source) {
-		s.deploy(beginPayout(s, from, price{1250, 7}), payout(s, from, reduced{})...)
+		bad := s.deploy(beginPayout(s, from, price{1250, 7}), payout(s, from, reduced{})...)
 		s.signal("a", "go", nil)
+		s.await("a", record.Parked, "Tax, which the type lacks", `distgear:"dropped=Tax"`)
+
+		s.deploy(bad, payout(s, from, dropping{})...)
 		s.await("a", record.OK)
-		s.wantEffects("reserve a", "pay {1250}")
-		if from != fromError {
-			must.Equal(s.t, "warnings", s.logged("fields=Tax"), 1)
-		}
+		s.wantEffects("reserve a", "pay {{} 1250}")
 	})
 }
 

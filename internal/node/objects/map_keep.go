@@ -1,0 +1,97 @@
+package objects
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+)
+
+// A node may read a value with fields that its type lacks, change it, and store it. Those fields must stay, but a Go value
+// does not say where it was read. So once a node has read such a value, each of its writes of that type looks at the
+// entry that it replaces. Until then, writes cost no read.
+
+// keep returns a payload with the fields of an earlier one that the type lacks.
+func (c *valueCodec[V]) keep(next, earlier []byte) ([]byte, error) {
+	if len(next) == 0 || next[0] != codec.TagJSON || c.codec.KnowsAll(earlier) {
+		return next, nil
+	}
+
+	kept, err := c.codec.Keep(next[1:], earlier[1:])
+	if err != nil {
+		return nil, fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, c.m.Name, err)
+	}
+	return append([]byte{codec.TagJSON}, kept...), nil
+}
+
+// replaceKeeping performs a Store or a CompareAndSwap that keeps the unknown fields of the entry.
+func (m *Map[K, V]) replaceKeeping(ctx context.Context, op *MapOp, key K, value V) (a MapAnswer, found foundValue, err error) {
+	next, err := m.values.codec.Append(nil, value)
+	if err != nil {
+		return a, found, fmt.Errorf("%w: value: %w", ErrInvalid, err)
+	}
+
+	// An outdated entry from memory does no harm: the hub refuses its revision.
+	isStore := op.Verb == proto.VerbMapStore
+	if near := m.Core.ifValid(m.Core.cluster.near.load(key)); near != nil && (isStore || near.rev == op.Rev) {
+		a.Num, found.encoded = near.rev, near.encoded
+	} else if a, found, err = m.send(ctx, &MapOp{What: op.What, Verb: proto.VerbMapLoad, Keep: true}, key, nil); err != nil {
+		return a, found, err
+	}
+
+	swap := *op
+	swap.Verb = proto.VerbMapCompareAndSwap
+	for {
+		if isStore {
+			swap.Rev = a.Num
+		}
+		kept := next
+		if swap.Rev == a.Num { // otherwise the hub refuses it
+			if kept, err = m.values.keep(next, found.encoded); err != nil {
+				return a, found, err
+			}
+		}
+
+		a, found, err = m.send(ctx, &swap, key, kept)
+		if err != nil || !isStore || a.Code == machine.OK {
+			return a, found, err
+		}
+	}
+}
+
+// send is callHub for a value that is encoded already.
+func (m *Map[K, V]) send(ctx context.Context, op *MapOp, key K, payload []byte) (a MapAnswer, found foundValue, err error) {
+	call := m.Core.cluster.newCall(op.Verb)
+	*call.key.(*K), call.sentValue = key, append(call.sentValue, payload...)
+	if call.sentKey, err = m.keys.append(call.sentKey, key); err != nil {
+		return a, found, err
+	}
+	return m.Core.cluster.perform(ctx, op, call)
+}
+
+// storeKeeping sets the value of an entry in a transaction, with the unknown fields of the value that it replaces.
+func (c *valueCodec[V]) storeKeeping(tx *Tx, p *mapPart, e *txEntry, v V) error {
+	wasRequired, required := e.read, e.rev
+	if !p.load(tx, e) {
+		return tx.err
+	}
+	if wasRequired && e.rev != required {
+		return e.conflict(c.m)
+	}
+
+	var earlier []byte
+	if e.changed {
+		earlier = e.call.sentValue
+	} else if e.exists {
+		earlier = e.loaded.encoded
+	}
+
+	next, err := c.codec.Append(nil, v)
+	if err != nil {
+		return fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, c.m.Name, err)
+	}
+	e.call.sentValue, err = c.keep(next, earlier)
+	return err
+}
