@@ -17,7 +17,6 @@ import (
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/heartbeat"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/runs/plan"
 )
@@ -41,7 +40,7 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 		return none, fmt.Errorf("%w: %w", ErrInvalid, context.Cause(ctx))
 	}
 
-	if err := n.api.BeforeEffect(ctx); err != nil {
+	if err := n.api.BeforeChange(ctx, "Action.Call", useActionRun); err != nil {
 		var none Out
 		return none, err
 	}
@@ -49,8 +48,6 @@ func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (
 	if _, traced := traceOfCall(ctx); n.cfg.Tracer != nil && !traced {
 		return a.callTraced(ctx, n, on, in)
 	}
-
-	n.api.WarnIfReplayed(ctx, nodeapi.RepeatedCall, a.Name)
 
 	// The functions below share their state through call. That keeps their stack frames small,
 	// which matters because a waiting handler retains them.
@@ -340,8 +337,7 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 		return fmt.Errorf("%w: %s: %w", ErrInvalid, a.Name, err)
 	}
 
-	n.api.WarnIfReplayed(ctx, nodeapi.RepeatedCall, a.Name)
-	if err := n.api.BeforeEffect(ctx); err != nil {
+	if err := n.api.BeforeChange(ctx, "Action.Send", useActionRun); err != nil {
 		return err
 	}
 	key, err := keyOfCall(ctx, a.Name)

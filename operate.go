@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/distgear/distgear/internal/base/codec"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
@@ -39,7 +40,7 @@ func (n *Node) finder() runs.Finder { return runs.Finder{Registry: n.runs, Durab
 // Rollback are undone. Finished plans are undone only with [Event.Rollback]. CancelRun returns once the run is
 // notified, and does not wait for its end. Cancelling a run that has ended or is rolling back does nothing.
 func (n *Node) CancelRun(ctx context.Context, id record.RunID) error {
-	return n.notFoundOrLeft(n.finder().Cancel(ctx, id))
+	return n.endOnce(ctx, "Node.CancelRun", id, func(ctx context.Context) error { return n.notFoundOrLeft(n.finder().Cancel(ctx, id)) })
 }
 
 // ResolveUndo applies an operator's decision to the stuck undo of a step.
@@ -48,12 +49,20 @@ func (n *Node) CancelRun(ctx context.Context, id record.RunID) error {
 // to the journal of a durable run. If a durable run has no owner now, its next owner gets the
 // decision.
 func (n *Node) ResolveUndo(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) error {
+	if err := n.api.RefuseRepeat(ctx, "Node.ResolveUndo", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return n.notFoundOrLeft(n.finder().Resolve(ctx, id, step, how, reason))
 }
 
 // ApproveRun sends a decision to a durable run that waits for it in [Run.Approve], or will later.
 // Its errors are those of [Node.TellRun].
 func (n *Node) ApproveRun(ctx context.Context, id record.RunID, name string, a record.Approval) error {
+	if err := n.api.RefuseRepeat(ctx, "Node.ApproveRun", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	s, err := runs.ApprovalSignal(name, a)
 	if err != nil {
 		return err
@@ -68,6 +77,10 @@ func (n *Node) ApproveRun(ctx context.Context, id record.RunID, name string, a r
 // request then leaves only an entry in the journal: it does not apply to later versions of the
 // handler.
 func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
+	if err := n.api.RefuseRepeat(ctx, "Node.AdoptRun", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return n.durableRuns.OperateAndWait(ctx, ctx, string(id), durable.Adopt)
 }
 
@@ -81,6 +94,10 @@ func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
 // ForkRun returns [ErrInvalid], with the reason, if the run cannot be forked. It needs the
 // original, which is kept as [Event.Retain] and [Event.RetainFailed] say.
 func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any, opts ...RaiseOption) (record.RunID, error) {
+	if err := n.api.RefuseRepeat(ctx, "Node.ForkRun", nodeapi.UseAction); err != nil {
+		return "", err
+	}
+
 	o := raiseOptions{id: string(n.runs.NewID())}
 	o.applyAll(opts)
 
@@ -106,7 +123,7 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 // TerminateRun ends a durable run and its children immediately, and undoes nothing. The caller must give a
 // reason, and is responsible for whatever the runs leave behind.
 func (n *Node) TerminateRun(ctx context.Context, id record.RunID, reason string) error {
-	return n.durableRuns.Terminate(ctx, string(id), reason)
+	return n.endOnce(ctx, "Node.TerminateRun", id, func(ctx context.Context) error { return n.durableRuns.Terminate(ctx, string(id), reason) })
 }
 
 // notFoundOrLeft replaces ErrNoRun and ErrNoNode by ErrLeft if this node has left, since it no

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/record"
 )
 
@@ -19,6 +20,10 @@ import (
 // does not know, and for a name whose names in Formerly are not paused yet, unless Force is set.
 // After [ErrUnknown], repeat the call. Pause needs feature level 11.
 func (n *Node) Pause(ctx context.Context, r record.PauseRequest) (record.PauseResult, error) {
+	if err := n.api.RefuseRepeat(ctx, "Node.Pause", nodeapi.UseAction); err != nil {
+		return record.PauseResult{}, err
+	}
+
 	result, err := n.durableRuns.Pause(ctx, r)
 	return result, n.notFoundOrLeft(err)
 }
@@ -26,6 +31,10 @@ func (n *Node) Pause(ctx context.Context, r record.PauseRequest) (record.PauseRe
 // Resume ends the pause that has exactly the target of r. The error is [ErrInvalid] if there is none. Work that
 // another pause holds back too keeps waiting.
 func (n *Node) Resume(ctx context.Context, r record.PauseRequest) (record.PauseResult, error) {
+	if err := n.api.RefuseRepeat(ctx, "Node.Resume", nodeapi.UseAction); err != nil {
+		return record.PauseResult{}, err
+	}
+
 	result, err := n.durableRuns.EndPause(ctx, r)
 	return result, n.notFoundOrLeft(err)
 }

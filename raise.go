@@ -19,7 +19,6 @@ import (
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
@@ -51,6 +50,9 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
 	}
 
+	if n.api.IsGuarded(ctx) {
+		return e.raiseOnce(ctx, n, in, o.id, opts)
+	}
 	if err := n.api.BeforeEffect(ctx); err != nil {
 		return nil, err
 	}
@@ -77,7 +79,6 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 	r.id = record.RunID(o.id)
 	if o.id == "" {
 		r.id = n.runs.NewID()
-		n.api.WarnIfReplayed(ctx, nodeapi.RepeatedRaise, e.Name)
 	}
 
 	if n.cfg.Tracer == nil {

@@ -80,7 +80,7 @@ func (e *Event[In, Out]) raiseRepeatably(ctx context.Context, n *Node, in In, op
 
 	ctx, cancel := context.WithTimeout(ctx, hubTimeout)
 	defer cancel()
-	f, err := e.Raise(ctx, n, in, opts...)
+	f, err := e.Raise(Repeatable(ctx), n, in, opts...) // the token makes it count once
 	switch {
 	case err == nil:
 		return f.ID(), nil

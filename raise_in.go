@@ -10,7 +10,6 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/txwork"
 	"github.com/distgear/distgear/record"
 )
@@ -65,6 +64,9 @@ func (n *Node) raiseInto(ctx context.Context, sink txwork.Sink, event string, ve
 		return "", err
 	}
 
+	if err := n.api.RefuseRepeat(ctx, "Event.RaiseIn", useRaiseFrom); err != nil {
+		return "", err
+	}
 	if err := n.api.BeforeEffect(ctx); err != nil {
 		return "", err
 	}
@@ -72,7 +74,6 @@ func (n *Node) raiseInto(ctx context.Context, sink txwork.Sink, event string, ve
 	id := record.RunID(o.id)
 	if id == "" {
 		id = n.runs.NewID()
-		n.api.WarnIfReplayed(ctx, nodeapi.RepeatedRaise, event)
 	}
 
 	if n.cfg.Tracer == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/record"
 )
 
@@ -56,6 +57,10 @@ func (n *Node) listRunsAfter(ctx context.Context, q record.Query, cursor string,
 // A deletion needs feature level 11, and skips the runs that have not ended. The ID of a deleted run can be raised
 // again, and then runs again. docs/reference/library/deleting.md says when its bytes have left the hubs' files.
 func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(record.Repaired, record.RepairSummary)) (record.RepairSummary, error) {
+	if err := n.api.RefuseRepeat(ctx, "Node.RepairRuns", nodeapi.UseAction); err != nil {
+		return record.RepairSummary{}, err
+	}
+
 	sum, err := n.finder().Repair(ctx, r, progress)
 	return sum, n.notFoundOrLeft(err)
 }
@@ -71,5 +76,9 @@ func (n *Node) RepairRuns(ctx context.Context, r record.Repair, progress func(re
 // RetryRun returns [ErrInvalid], with the reason, if the run cannot be retried. See [record.Repair] for the
 // runs that need Force.
 func (n *Node) RetryRun(ctx context.Context, id record.RunID) error {
+	if err := n.api.RefuseRepeat(ctx, "Node.RetryRun", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return n.notFoundOrLeft(n.finder().Retry(ctx, id))
 }

@@ -54,6 +54,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -160,6 +161,10 @@ func (b *Board) newRecord(kind Kind, step uint64) Record {
 
 // drawSteps reserves count step numbers, and returns the first.
 func (b *Board) drawSteps(ctx context.Context, count int64) (uint64, error) {
+	if err := nodeapi.Of(b.node).RefuseRepeat(ctx, "a change of a blackboard", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	if b.fault != nil {
 		return 0, b.fault
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -24,6 +25,10 @@ const replayAttempts = 5
 // Replay can begin wherever the trace does, since the board keeps its state before the oldest
 // record. It holds both in memory. An upTo before that is refused with distgear.ErrInvalid.
 func (b *Board) Replay(ctx context.Context, to *Board, upTo uint64, sources ...Source) error {
+	if err := nodeapi.Of(b.node).RefuseRepeat(ctx, "Board.Replay", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	base, records, err := b.loadHistory(ctx)
 	if err != nil {
 		return err

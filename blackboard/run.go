@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -111,6 +112,10 @@ func (c *Config) fingerprint() string {
 // quiescent or stopped. It does not return during a pause. It returns the status at the end, with
 // ErrFailed if offers have failed. For other errors see [Board.Serve].
 func (b *Board) Run(ctx context.Context, cfg Config) (Status, error) {
+	if err := nodeapi.Of(b.node).RefuseRepeat(ctx, "Board.Run", nodeapi.UseAction); err != nil {
+		return Status{}, err
+	}
+
 	var status Status
 	errEnded := errors.New("the board has ended")
 
@@ -160,7 +165,12 @@ func (b *Board) waitForBacklog(ctx context.Context) error {
 // It fails with distgear.ErrInvalid if cfg is not valid, with shared.ErrMismatch if the
 // controller's sources differ by more than [Config] allows, and with distgear.ErrLeft when
 // the node has left.
-func (b *Board) Serve(ctx context.Context, cfg Config) error { return b.serve(ctx, cfg) }
+func (b *Board) Serve(ctx context.Context, cfg Config) error {
+	if err := nodeapi.Of(b.node).RefuseRepeat(ctx, "Board.Serve", nodeapi.UseAction); err != nil {
+		return err
+	}
+	return b.serve(ctx, cfg)
+}
 
 // serve runs the duties of a node, and further ones, until the first of them ends for good.
 func (b *Board) serve(ctx context.Context, cfg Config, further ...func(context.Context) error) error {

@@ -343,6 +343,9 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 // Shutdown stops accepting tasks from this process and waits until the tasks that the process has
 // submitted have ended. If ctx ends first, Shutdown returns its cause and the tasks continue.
 func (e *Executor) Shutdown(ctx context.Context) error {
+	if err := e.api.RefuseRepeat(ctx, "Executor.Shutdown", nodeapi.UseAction); err != nil {
+		return err
+	}
 	if e.configErr != nil {
 		return e.configErr
 	}
@@ -354,6 +357,9 @@ func (e *Executor) Shutdown(ctx context.Context) error {
 // [ErrShutdown], and waits for the running ones. Durable tasks stay in the queue. It returns the
 // number of tasks that had not started, as far as that is known without waiting.
 func (e *Executor) ShutdownNow(ctx context.Context) (int, error) {
+	if err := e.api.RefuseRepeat(ctx, "Executor.ShutdownNow", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
 	if e.configErr != nil {
 		return 0, e.configErr
 	}
@@ -375,6 +381,9 @@ func (e *Executor) Await(ctx context.Context) error {
 // shown to operators; empty means "paused". Unless the executor is durable, Pause affects only the
 // tasks that this process submits.
 func (e *Executor) Pause(ctx context.Context, reason string) error {
+	if err := e.api.RefuseRepeat(ctx, "Executor.Pause", nodeapi.UseAction); err != nil {
+		return err
+	}
 	if e.configErr != nil {
 		return e.configErr
 	}
@@ -386,6 +395,9 @@ func (e *Executor) Pause(ctx context.Context, reason string) error {
 
 // Resume lets tasks start again after [Executor.Pause].
 func (e *Executor) Resume(ctx context.Context) error {
+	if err := e.api.RefuseRepeat(ctx, "Executor.Resume", nodeapi.UseAction); err != nil {
+		return err
+	}
 	if e.configErr != nil {
 		return e.configErr
 	}

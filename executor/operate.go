@@ -57,6 +57,10 @@ func (o Ops) Task(ctx context.Context, executor string, id TaskID) (TaskInfo, er
 // Cancel cancels a task. A waiting task ends immediately, a running one when its action returns. The
 // error is [ErrState] if the task has already ended.
 func (o Ops) Cancel(ctx context.Context, executor string, id TaskID) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Cancel", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return o.changeTask(ctx, executor, id, tasks.CancelTask, "")
 }
 
@@ -64,6 +68,10 @@ func (o Ops) Cancel(ctx context.Context, executor string, id TaskID) error {
 // [ErrState] if the task is in another state, or if it is not durable: then its submitter has
 // already received the failure.
 func (o Ops) Retry(ctx context.Context, executor string, id TaskID) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Retry", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return o.changeTask(ctx, executor, id, tasks.RetryTask, "")
 }
 
@@ -71,6 +79,10 @@ func (o Ops) Retry(ctx context.Context, executor string, id TaskID) error {
 // The reason is shown to operators and must not be empty. The error is [ErrState] if the task has
 // ended or is not durable.
 func (o Ops) Park(ctx context.Context, executor string, id TaskID, reason string) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Park", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	if reason == "" {
 		return fmt.Errorf("%w: say why task %q is parked", distgear.ErrInvalid, id)
 	}
@@ -181,6 +193,10 @@ func (o Ops) sendRequest(ctx context.Context, node cluster.NodeName, req *tasks.
 // shown to operators; empty means "paused". The error is [ErrNoExecutor] for an unknown executor.
 // If a live node does not respond, the other queues are paused, and the error is [distgear.ErrUnknown].
 func (o Ops) Pause(ctx context.Context, executor, reason string) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Pause", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	if reason == "" {
 		reason = "paused"
 	}
@@ -189,6 +205,10 @@ func (o Ops) Pause(ctx context.Context, executor, reason string) error {
 
 // Resume lets tasks start again after [Ops.Pause]. Its errors are those of Pause.
 func (o Ops) Resume(ctx context.Context, executor string) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Resume", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return o.setPaused(ctx, executor, "")
 }
 

@@ -105,6 +105,10 @@ func (o Ops) scheduleQueue(ctx context.Context, executor string, name ScheduleID
 // Unschedule removes a schedule of an executor, but not the tasks that it has submitted. The error
 // is [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
 func (o Ops) Unschedule(ctx context.Context, executor string, name ScheduleID) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Unschedule", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	q, err := o.scheduleQueue(ctx, executor, name)
 	if err != nil {
 		return err
@@ -115,12 +119,20 @@ func (o Ops) Unschedule(ctx context.Context, executor string, name ScheduleID) e
 // PauseSchedule makes a schedule skip its times until [Ops.ResumeSchedule]. Skipped times are not
 // run later. The error is [ErrNoExecutor] or [ErrNoSchedule] if either does not exist.
 func (o Ops) PauseSchedule(ctx context.Context, executor string, name ScheduleID) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.PauseSchedule", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return o.pauseSchedule(ctx, executor, name, true)
 }
 
 // ResumeSchedule resumes a paused schedule of an executor. The error is [ErrNoExecutor] or
 // [ErrNoSchedule] if either does not exist.
 func (o Ops) ResumeSchedule(ctx context.Context, executor string, name ScheduleID) error {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.ResumeSchedule", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return o.pauseSchedule(ctx, executor, name, false)
 }
 
@@ -137,6 +149,10 @@ func (o Ops) pauseSchedule(ctx context.Context, executor string, name ScheduleID
 // [ErrNoExecutor], [ErrNoSchedule], those of the function [Submit], and [distgear.ErrConflict] while
 // the schedule is blocked: see [Overlap].
 func (o Ops) RunSchedule(ctx context.Context, executor string, name ScheduleID) (TaskID, error) {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.RunSchedule", nodeapi.UseAction); err != nil {
+		return "", err
+	}
+
 	st, s, err := o.findSchedule(ctx, executor, name)
 	if err != nil {
 		return "", err

@@ -50,6 +50,10 @@ type Repair struct {
 // keeps no note of a repair, so a repeated retry also takes the tasks that have failed again. The error is
 // [ErrNoExecutor] for an unknown executor, and [distgear.ErrInvalid] for an action that the cluster does not know.
 func (o Ops) Repair(ctx context.Context, executor string, r Repair, progress func(record.Repaired, record.RepairSummary)) (sum record.RepairSummary, err error) {
+	if err := nodeapi.Of(o.node).RefuseRepeat(ctx, "Ops.Repair", nodeapi.UseAction); err != nil {
+		return sum, err
+	}
+
 	if err := r.check(executor); err != nil {
 		return sum, err
 	}

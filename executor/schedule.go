@@ -73,6 +73,10 @@ func (v Overlap) set(o *options) {
 // The processes that have used the executor evaluate the cron expressions, so a schedule continues
 // while at least one of them runs.
 func Every[In, Out any](ctx context.Context, ex *Executor, name ScheduleID, when string, a *distgear.Action[In, Out], in In, opts ...TaskOption) error {
+	if err := ex.api.RefuseRepeat(ctx, "executor.Every", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	if err := checkAccepting(ctx, ex); err != nil {
 		return err
 	}
@@ -121,6 +125,10 @@ func parseScheduleOptions(base *tasks.Spec, name ScheduleID, opts []TaskOption) 
 // Unschedule removes a schedule, but not the tasks that it has submitted. The error is
 // [ErrNoSchedule] for an unknown name.
 func (e *Executor) Unschedule(ctx context.Context, name ScheduleID) error {
+	if err := e.api.RefuseRepeat(ctx, "Executor.Unschedule", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	if e.configErr != nil {
 		return e.configErr
 	}
@@ -134,11 +142,19 @@ func (e *Executor) Unschedule(ctx context.Context, name ScheduleID) error {
 // PauseSchedule makes a schedule skip its times until [Executor.ResumeSchedule]. Skipped times are
 // not run later. The error is [ErrNoSchedule] for an unknown name.
 func (e *Executor) PauseSchedule(ctx context.Context, name ScheduleID) error {
+	if err := e.api.RefuseRepeat(ctx, "Executor.PauseSchedule", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return e.pauseSchedule(ctx, name, true)
 }
 
 // ResumeSchedule resumes a paused schedule. The error is [ErrNoSchedule] for an unknown name.
 func (e *Executor) ResumeSchedule(ctx context.Context, name ScheduleID) error {
+	if err := e.api.RefuseRepeat(ctx, "Executor.ResumeSchedule", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	return e.pauseSchedule(ctx, name, false)
 }
 

@@ -159,10 +159,7 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 		spec = &s
 	}
 
-	if id == "" {
-		e.api.WarnIfReplayed(ctx, nodeapi.RepeatedSubmit, p.spec.Kind)
-	}
-	if err := e.api.BeforeEffect(ctx); err != nil {
+	if err := e.api.BeforeChange(ctx, "the submission of a task", useStep); err != nil {
 		return err
 	}
 	if id != "" {
@@ -262,6 +259,9 @@ func Submit[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[I
 		o, err := parseOptions(spec, opts, false)
 		if err != nil {
 			return nil, err
+		}
+		if o.id != "" && ex.cfg.Durable && ex.api.IsGuarded(ctx) {
+			return submitOnce(ctx, ex, a, in, o.id, opts)
 		}
 		spec, id = &o.spec, o.id
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -120,6 +121,10 @@ func (b *Barrier) Await(ctx context.Context) (generation uint64, index int, err 
 // party gave up, the session was lost, or Reset was called. The action may have done
 // its work by then, and the action of the next generation may do it again.
 func (b *Barrier) AwaitDo(ctx context.Context, action func(context.Context) error) (generation uint64, index int, err error) {
+	if err := b.base.Node.RefuseRepeat(ctx, "Barrier.AwaitDo", nodeapi.UseAction); err != nil {
+		return 0, 0, err
+	}
+
 	const what = "await"
 
 	actionCtx, cancel := context.WithCancelCause(ctx)
@@ -175,6 +180,10 @@ func runAction(ctx context.Context, request *objects.Request, action func(contex
 // Reset begins a new generation and returns its number. Parties that wait get
 // ErrBroken. A broken barrier can be used again after Reset.
 func (b *Barrier) Reset(ctx context.Context) (generation uint64, err error) {
+	if err := b.base.Node.RefuseRepeat(ctx, "Barrier.Reset", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	a, err := b.base.Do(ctx, "reset", proto.Op{Verb: proto.VerbBarrierReset}, false)
 	return a.Num, err
 }

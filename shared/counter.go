@@ -7,6 +7,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -43,6 +44,10 @@ func (c *Counter) Load(ctx context.Context) (int64, error) {
 // Add adds delta to the value and returns the new value. It wraps around on
 // overflow, as functions of sync/atomic do.
 func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
+	if err := c.base.Node.RefuseRepeat(ctx, "Counter.Add", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	a, err := c.base.Do(ctx, "add", proto.Op{Verb: proto.VerbCounterAdd, A: uint64(delta)}, false)
 	return int64(a.Num), err
 }
@@ -53,6 +58,10 @@ func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 // jumps ahead to a number derived from the hub's clock, when a hub has started or
 // taken over. That holds for up to 4,000 numbers a second, on average since then.
 func (c *Counter) Reserve(ctx context.Context, count int64) (first int64, err error) {
+	if err := c.base.Node.RefuseRepeat(ctx, "Counter.Reserve", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	if count <= 0 {
 		return 0, fmt.Errorf("%w: reserve %d numbers of counter %q: want at least one", ErrInvalid, count, c.base.Name)
 	}
@@ -66,12 +75,20 @@ func (c *Counter) Reserve(ctx context.Context, count int64) (first int64, err er
 
 // Store sets the value.
 func (c *Counter) Store(ctx context.Context, v int64) error {
+	if err := c.base.Node.RefuseRepeat(ctx, "Counter.Store", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	_, err := c.base.Do(ctx, "store", proto.Op{Verb: proto.VerbCounterStore, A: uint64(v)}, false)
 	return err
 }
 
 // CompareAndSet sets the value to v if it is old, and reports whether it did.
 func (c *Counter) CompareAndSet(ctx context.Context, old, v int64) (bool, error) {
+	if err := c.base.Node.RefuseRepeat(ctx, "Counter.CompareAndSet", nodeapi.UseAction); err != nil {
+		return false, err
+	}
+
 	a, err := c.base.Do(ctx, "compare and set", proto.Op{Verb: proto.VerbCounterCompareAndSet, A: uint64(old), B: uint64(v)}, false)
 	return err == nil && a.Code == machine.OK, err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -195,6 +196,10 @@ func (m *Map[K, V]) TTL(ctx context.Context, key K) (left time.Duration, ok bool
 
 // Store sets the value of a key. Without options the entry keeps its expiry.
 func (m *Map[K, V]) Store(ctx context.Context, key K, v V, opts ...StoreOption) error {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.Store", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	ms, ok := encodeTTL(opts)
 	if !ok {
 		return badTTL(m.impl.Core)
@@ -208,6 +213,10 @@ func (m *Map[K, V]) Store(ctx context.Context, key K, v V, opts ...StoreOption) 
 // it. loaded reports whether the value was there before. Without options, an entry that is
 // stored never expires.
 func (m *Map[K, V]) LoadOrStore(ctx context.Context, key K, v V, opts ...StoreOption) (actual V, loaded bool, err error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.LoadOrStore", nodeapi.UseAction); err != nil {
+		return actual, false, err
+	}
+
 	ms, ok := encodeTTL(opts)
 	if !ok {
 		return actual, false, badTTL(m.impl.Core)
@@ -225,6 +234,10 @@ func (m *Map[K, V]) LoadOrStore(ctx context.Context, key K, v V, opts ...StoreOp
 // With revision 0 it stores v if there is no entry. now is the revision of the entry after
 // the call, whether it was changed or not. Without options the entry keeps its expiry.
 func (m *Map[K, V]) CompareAndSwap(ctx context.Context, key K, rev Revision, v V, opts ...StoreOption) (now Revision, ok bool, err error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.CompareAndSwap", nodeapi.UseAction); err != nil {
+		return 0, false, err
+	}
+
 	ms, validTTL := encodeTTL(opts)
 	if !validTTL {
 		return 0, false, badTTL(m.impl.Core)
@@ -236,6 +249,10 @@ func (m *Map[K, V]) CompareAndSwap(ctx context.Context, key K, rev Revision, v V
 
 // Delete deletes the entry of a key, and reports whether there was one.
 func (m *Map[K, V]) Delete(ctx context.Context, key K) (bool, error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.Delete", nodeapi.UseAction); err != nil {
+		return false, err
+	}
+
 	a, err := m.impl.Ask(ctx, objects.MapOp{What: "delete", Verb: proto.VerbMapDelete}, key)
 	return err == nil && a.Code == machine.OK, err
 }
@@ -243,6 +260,10 @@ func (m *Map[K, V]) Delete(ctx context.Context, key K) (bool, error) {
 // CompareAndDelete deletes the entry of a key if its revision is rev, and reports whether
 // it did. Revision 0 is refused with ErrInvalid.
 func (m *Map[K, V]) CompareAndDelete(ctx context.Context, key K, rev Revision) (bool, error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.CompareAndDelete", nodeapi.UseAction); err != nil {
+		return false, err
+	}
+
 	if rev == 0 {
 		return false, fmt.Errorf("%w: no entry has revision 0", ErrInvalid)
 	}
@@ -255,6 +276,10 @@ func (m *Map[K, V]) CompareAndDelete(ctx context.Context, key K, rev Revision) (
 // a CompareAndSwap that is repeated while others change the entry. Without options the
 // entry keeps its expiry.
 func (m *Map[K, V]) Swap(ctx context.Context, key K, v V, opts ...StoreOption) (old V, had bool, err error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.Swap", nodeapi.UseAction); err != nil {
+		return old, false, err
+	}
+
 	_, _, err = m.compute(ctx, key, func(was V, ok bool) (V, bool) {
 		old, had = was, ok
 		return v, true
@@ -272,6 +297,11 @@ func (m *Map[K, V]) Swap(ctx context.Context, key K, v V, opts ...StoreOption) (
 //
 // Without options the entry keeps its expiry.
 func (m *Map[K, V]) Compute(ctx context.Context, key K, f func(old V, ok bool) (v V, keep bool), opts ...StoreOption) (V, bool, error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.Compute", nodeapi.UseAction); err != nil {
+		var zero V
+		return zero, false, err
+	}
+
 	return m.compute(ctx, key, func(old V, ok bool) (V, bool) { return f(m.impl.Detach(old), ok) }, opts)
 }
 
@@ -326,6 +356,10 @@ func (m *Map[K, V]) compute(ctx context.Context, key K, f func(old V, ok bool) (
 
 // Clear deletes all entries in one change, and returns how many there were.
 func (m *Map[K, V]) Clear(ctx context.Context) (int, error) {
+	if err := m.impl.Core.Node.RefuseRepeat(ctx, "Map.Clear", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	var none K
 	a, err := m.impl.Ask(ctx, objects.MapOp{What: "clear", Verb: proto.VerbMapClear}, none)
 	return int(a.Aux), err

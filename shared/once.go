@@ -86,7 +86,7 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
 		if done, err := s.isDone(ctx); done || err != nil {
 			return err
 		}
-		if err := f(ctx); err != nil {
+		if err := f(distgear.Repeatable(ctx)); err != nil { // no replay of a durable handler repeats it
 			return err
 		}
 		return s.markDone(ctx)

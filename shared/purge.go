@@ -30,6 +30,10 @@ const purgeStep = 4096
 // it therefore discards up to as many that were put later. After an error, some more items than Done may be gone.
 // The error is [ErrInvalid] if there is no such queue; an empty queue exists only while a node uses it.
 func PurgeQueue(ctx context.Context, n *distgear.Node, name string, p Purge, progress func(record.Repaired, record.RepairSummary)) (sum record.RepairSummary, err error) {
+	if err := nodeapi.Of(n).RefuseRepeat(ctx, "shared.PurgeQueue", nodeapi.UseAction); err != nil {
+		return sum, err
+	}
+
 	if p.Reason == "" && !p.DryRun {
 		return sum, fmt.Errorf("%w: purge: field Reason is empty", ErrInvalid)
 	}

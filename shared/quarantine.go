@@ -57,6 +57,10 @@ func Quarantines(ctx context.Context, n *distgear.Node) iter.Seq2[QuarantineInfo
 // Nil means that the hub has stored the change. After ErrNoQuarantine nothing was changed. After other errors the
 // outcome is unknown, and the caller may repeat the call.
 func LiftQuarantine(ctx context.Context, n *distgear.Node, id uint64) error {
+	if err := nodeapi.Of(n).RefuseRepeat(ctx, "shared.LiftQuarantine", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	var answer ledger.LiftAnswer
 	if node := nodeapi.Of(n); !node.Ledger.Alone() {
 		if err := node.AskHub(ctx, ledger.KindLift, id, &answer); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -67,12 +68,20 @@ func NewQueue[T any](n *distgear.Node, name string, capacity int) *Queue[T] {
 
 // Put adds an item at the end. It waits while the queue is full.
 func (q *Queue[T]) Put(ctx context.Context, item T) error {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Put", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	_, err := q.impl.Put(ctx, item, true)
 	return err
 }
 
 // Offer adds an item at the end if the queue is not full now, and reports whether it did.
 func (q *Queue[T]) Offer(ctx context.Context, item T) (bool, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Offer", nodeapi.UseAction); err != nil {
+		return false, err
+	}
+
 	return q.impl.Put(ctx, item, false)
 }
 
@@ -83,6 +92,10 @@ func (q *Queue[T]) Offer(ctx context.Context, item T) (bool, error) {
 // It returns n, the number of items that are in the queue: these are the first n. With
 // ErrSessionLost there may be more.
 func (q *Queue[T]) PutAll(ctx context.Context, items ...T) (int, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.PutAll", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	done := 0
 	for done < len(items) {
 		n, err := q.impl.PutSome(ctx, items[done:])
@@ -99,13 +112,24 @@ func (q *Queue[T]) PutAll(ctx context.Context, items ...T) (int, error) {
 
 // Take removes the first item and returns it. It waits while the queue is empty.
 func (q *Queue[T]) Take(ctx context.Context) (T, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Take", nodeapi.UseAction); err != nil {
+		var zero T
+		return zero, err
+	}
+
 	v, _, err := q.impl.Take(ctx, true)
 	return v, err
 }
 
 // Poll removes the first item and returns it, if there is one now. It reports whether there
 // was one.
-func (q *Queue[T]) Poll(ctx context.Context) (T, bool, error) { return q.impl.Take(ctx, false) }
+func (q *Queue[T]) Poll(ctx context.Context) (T, bool, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Poll", nodeapi.UseAction); err != nil {
+		var zero T
+		return zero, false, err
+	}
+	return q.impl.Take(ctx, false)
+}
 
 // TakeN removes up to most items and returns them. It waits while the queue is empty, but not
 // for more than one item. One call returns about 1 MiB of items, even if there are more.
@@ -113,6 +137,10 @@ func (q *Queue[T]) Poll(ctx context.Context) (T, bool, error) { return q.impl.Ta
 // TakeN may return items together with an error. ErrInvalid means that other items could not
 // be decoded, and are still in the queue.
 func (q *Queue[T]) TakeN(ctx context.Context, most int) ([]T, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.TakeN", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	if most <= 0 {
 		return nil, fmt.Errorf("%w: take %d items", ErrInvalid, most)
 	}
@@ -123,6 +151,10 @@ func (q *Queue[T]) TakeN(ctx context.Context, most int) ([]T, error) {
 // returns fewer if others take items at the same time. It does not wait. As TakeN does, it may
 // return items together with an error.
 func (q *Queue[T]) Drain(ctx context.Context) ([]T, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Drain", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	left, err := q.Len(ctx)
 	var all []T
 	for left > 0 && err == nil {
@@ -151,6 +183,11 @@ func (q *Queue[T]) Len(ctx context.Context) (int, error) { return q.impl.Len(ctx
 // from this queue, or to put into the other one, are served first. Of several waiting calls of
 // Transfer any may be the next. An item that cannot be decoded is moved too, and Transfer returns ErrInvalid.
 func (q *Queue[T]) Transfer(ctx context.Context, to *Queue[T]) (T, error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Transfer", nodeapi.UseAction); err != nil {
+		var zero T
+		return zero, err
+	}
+
 	if to == nil || to.impl.Core.Node != q.impl.Core.Node {
 		var zero T
 		return zero, fmt.Errorf("%w: transfer to a queue of another node", ErrInvalid)

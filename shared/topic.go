@@ -9,6 +9,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -66,6 +67,10 @@ type Message[T any] struct {
 // v may have 700 KiB when it is encoded. A larger value is refused with ErrInvalid, except in a
 // process that is alone, which does not measure values.
 func (t *Topic[T]) Publish(ctx context.Context, v T) (subscribers int, err error) {
+	if err := t.base.Node.RefuseRepeat(ctx, "Topic.Publish", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	if t.fault != nil {
 		return 0, t.fault
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -36,6 +37,10 @@ func NewWaitGroup(n *distgear.Node, name string) *WaitGroup {
 // become negative, Add returns ErrInvalid and changes nothing. If Add fails with a
 // LostError or the cause of ctx, delta may have been added or not.
 func (g *WaitGroup) Add(ctx context.Context, delta int) error {
+	if err := g.base.Node.RefuseRepeat(ctx, "WaitGroup.Add", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	_, err := g.base.Do(ctx, "add", proto.Op{Verb: proto.VerbWaitGroupAdd, A: uint64(delta)}, false)
 	if g.base.Err == nil && errors.Is(err, ErrInvalid) {
 		return fmt.Errorf("%w: %+d would leave less than zero", err, delta)
@@ -51,10 +56,11 @@ func (g *WaitGroup) Done(ctx context.Context) error { return g.Add(ctx, -1) }
 // Mutex.Do. Unlike there, the context of f does not end when f returns.
 func (g *WaitGroup) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	return g.base.RunAsMember(ctx, func(ctx context.Context) (err error) {
-		if err := g.Add(ctx, 1); err != nil {
+		counted := distgear.Repeatable(ctx) // a repetition adds one and takes it away again
+		if err := g.Add(counted, 1); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, g.Done(context.WithoutCancel(ctx))) }()
+		defer func() { err = errors.Join(err, g.Done(context.WithoutCancel(counted))) }()
 
 		return f(ctx)
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -26,11 +27,19 @@ type Claim[T any] struct {
 // Claim claims the first match, and waits until there is one. The lease begins when the entry is handed
 // over; with 0, the claim lasts as long as the node's session.
 func (s *Space[T]) Claim(ctx context.Context, lease time.Duration, patterns ...Pattern) (*Claim[T], error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.Claim", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	return s.claim(ctx, lease, true, patterns)
 }
 
 // TryClaim is Claim without waiting. It reports whether there was a match.
 func (s *Space[T]) TryClaim(ctx context.Context, lease time.Duration, patterns ...Pattern) (*Claim[T], bool, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.TryClaim", nodeapi.UseAction); err != nil {
+		return nil, false, err
+	}
+
 	c, err := s.claim(ctx, lease, false, patterns)
 	return c, c != nil, err
 }

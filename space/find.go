@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -21,23 +22,41 @@ func (s *Space[T]) TryRead(ctx context.Context, patterns ...Pattern) (T, bool, e
 
 // Take removes the first match and returns it. It waits until there is one.
 func (s *Space[T]) Take(ctx context.Context, patterns ...Pattern) (T, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.Take", nodeapi.UseAction); err != nil {
+		var zero T
+		return zero, err
+	}
+
 	v, _, err := s.findOne(ctx, "take", tuples.Take, true, patterns)
 	return v, err
 }
 
 // TryTake is Take without waiting. It reports whether there was a match.
 func (s *Space[T]) TryTake(ctx context.Context, patterns ...Pattern) (T, bool, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.TryTake", nodeapi.UseAction); err != nil {
+		var zero T
+		return zero, false, err
+	}
+
 	return s.findOne(ctx, "take", tuples.Take, false, patterns)
 }
 
 // TakeUpTo removes the first matches and returns them: at most n, and at most 690 KiB. It waits until
 // there is one.
 func (s *Space[T]) TakeUpTo(ctx context.Context, n int, patterns ...Pattern) ([]T, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.TakeUpTo", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	return s.takeMany(ctx, 1, n, true, patterns)
 }
 
 // TryTakeUpTo is TakeUpTo without waiting.
 func (s *Space[T]) TryTakeUpTo(ctx context.Context, n int, patterns ...Pattern) ([]T, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.TryTakeUpTo", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	return s.takeMany(ctx, 1, n, false, patterns)
 }
 
@@ -45,11 +64,19 @@ func (s *Space[T]) TryTakeUpTo(ctx context.Context, n int, patterns ...Pattern) 
 // none back meanwhile: takers that need fewer may keep it waiting. If the matches have more than 690 KiB,
 // it returns shared.ErrInvalid.
 func (s *Space[T]) TakeExactly(ctx context.Context, n int, patterns ...Pattern) ([]T, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.TakeExactly", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	return s.takeMany(ctx, n, n, true, patterns)
 }
 
 // TryTakeExactly is TakeExactly without waiting. It returns nothing if there are too few matches.
 func (s *Space[T]) TryTakeExactly(ctx context.Context, n int, patterns ...Pattern) ([]T, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.TryTakeExactly", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	return s.takeMany(ctx, n, n, false, patterns)
 }
 

@@ -148,6 +148,10 @@ func (s *Space[T]) ttlOf(opts []WriteOption) (ms int64, err error) {
 // Write adds an entry, and returns its ID. It does not wait for a taker. Equal values are separate
 // entries. Without options the entry never expires.
 func (s *Space[T]) Write(ctx context.Context, v T, opts ...WriteOption) (ID, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.Write", nodeapi.UseAction); err != nil {
+		return 0, err
+	}
+
 	ttl, err := s.ttlOf(opts)
 	if err != nil {
 		return 0, err
@@ -164,6 +168,10 @@ func (s *Space[T]) Write(ctx context.Context, v T, opts ...WriteOption) (ID, err
 
 // WriteAll adds entries atomically, and returns their IDs. Together they have at most 690 KiB.
 func (s *Space[T]) WriteAll(ctx context.Context, values []T, opts ...WriteOption) ([]ID, error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.WriteAll", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	ttl, err := s.ttlOf(opts)
 	if err != nil || len(values) == 0 {
 		return nil, err
@@ -184,6 +192,10 @@ func (s *Space[T]) WriteAll(ctx context.Context, values []T, opts ...WriteOption
 // place among equals and its lease. Replace returns ErrNoEntry if the entry is gone, is claimed, or has
 // changed since e was read. With a Revision of 0, changes do not matter.
 func (s *Space[T]) Replace(ctx context.Context, e Entry[T], v T) (Entry[T], error) {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.Replace", nodeapi.UseAction); err != nil {
+		return Entry[T]{}, err
+	}
+
 	data, err := s.entries.append(nil, v, e.unknown)
 	if err != nil {
 		return e, err
@@ -199,6 +211,10 @@ func (s *Space[T]) Replace(ctx context.Context, e Entry[T], v T) (Entry[T], erro
 // Renew has an entry expire after ttl from now, or never if ttl is 0. It returns ErrNoEntry if the entry
 // is gone.
 func (s *Space[T]) Renew(ctx context.Context, id ID, ttl time.Duration) error {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.Renew", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	ms, err := s.millis(ttl, true)
 	if err == nil {
 		_, err = s.change(ctx, "renew", proto.Op{Verb: proto.VerbSpaceRenew, A: uint64(id), B: uint64(ms)})
@@ -208,6 +224,10 @@ func (s *Space[T]) Renew(ctx context.Context, id ID, ttl time.Duration) error {
 
 // Cancel removes an entry, even one that is claimed. It returns ErrNoEntry if the entry is gone.
 func (s *Space[T]) Cancel(ctx context.Context, id ID) error {
+	if err := s.impl.Node.RefuseRepeat(ctx, "Space.Cancel", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	_, err := s.change(ctx, "cancel", proto.Op{Verb: proto.VerbSpaceCancel, A: uint64(id)})
 	return err
 }

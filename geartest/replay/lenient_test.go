@@ -3,6 +3,7 @@ package replay_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +55,27 @@ func TestCheck_AJournalOfAnEarlierReleaseKeepsItsRules(t *testing.T) {
 		must.OK(t, withoutMarks(t, j).Check(t.Context(), e))
 		if _, differs := errors.AsType[*replay.Difference](j.Check(t.Context(), e)); !differs {
 			t.Error("an exact journal allows the handler to skip its sleep")
+		}
+	})
+}
+
+// An error would fail a run that has come this far under an earlier release, and would roll it back.
+func TestCheck_ARunOfAnEarlierReleaseIsParkedAtARefusedCall(t *testing.T) {
+	bubble(t, "call", func(t *testing.T) {
+		wrap := distgear.Repeatable
+		e := event(func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			r.Rand()
+			return pack.Call(wrap(ctx), r.Node(), distgear.Any(), in)
+		})
+		n := geartest.Alone(t, geartest.Nodes{Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{pack, e} }}).Here()
+		must.Result(t, must.Raise(t, n, e, 1, distgear.ID("o")))
+		j, err := replay.Record(t.Context(), n, "o")
+		must.OK(t, err)
+
+		wrap = func(ctx context.Context) context.Context { return ctx }
+		err = withoutMarks(t, j).Check(t.Context(), e)
+		if d, differs := errors.AsType[*replay.Difference](err); !differs || !strings.Contains(d.Text, "Action.Call in a durable handler") {
+			t.Errorf("Check returns %v", err)
 		}
 	})
 }

@@ -195,7 +195,6 @@ func TestCheck(t *testing.T) {
 	for name, x := range map[string]struct {
 		on   handler
 		want string // in the difference; empty: none
-		late string // the same, if only a run that has taken its signal differs
 	}{
 		"the same": {on: first},
 		"more is waited for after": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
@@ -205,19 +204,21 @@ func TestCheck(t *testing.T) {
 			return in, testkit.ReceiveSignal(ctx, r, "paid", nil)
 		}},
 		"another plan after": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			_ = r.Rand()
 			if err := plan(ctx, r, "pay", in, pay); err != nil {
 				return 0, err
 			}
-			_ = r.Now()
 			if err := plan(ctx, r, "pack", in, pack, ship); err != nil {
 				return 0, err
 			}
 			return 0, plan(ctx, r, "bill", in, pay)
-		}, late: "has not come to the signal sent"},
+		}, want: "has not come to the signal sent"},
 		"it ends after": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			_ = r.Rand()
 			return 0, errors.Join(plan(ctx, r, "pay", in, pay), plan(ctx, r, "pack", in, pack, ship))
-		}, late: "has the signal sent, and this handler returned"},
+		}, want: "has the signal sent, and this handler returned"},
 		"a step less": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			_ = r.Rand()
 			return 0, errors.Join(plan(ctx, r, "pay", in, pay), plan(ctx, r, "pack", in, ship))
 		}, want: "step pack (ok): gone"},
 		"a plan before": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
@@ -227,22 +228,20 @@ func TestCheck(t *testing.T) {
 			return first(ctx, r, in)
 		}, want: `it asks for plan "check" (pay), and has not come to `},
 		"it waits before": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			_ = r.Rand()
 			if err := plan(ctx, r, "pay", in, pay); err != nil {
 				return 0, err
 			}
 			return 0, testkit.ReceiveSignal(ctx, r, "packed", nil)
 		}, want: `it asks for the signal packed, and has not come to plan "pack"`},
 		"a plan is gone": {on: func(ctx context.Context, r *distgear.Run, in int) (int, error) {
+			_ = r.Rand()
 			return 0, plan(ctx, r, "pay", in, pay)
 		}, want: `has a plan "pack"`},
 		"it panics": {on: func(context.Context, *distgear.Run, int) (int, error) { panic("as it was told") }, want: "panicked: as it was told"},
 	} {
 		for at, j := range map[string]*replay.Journal{"while it waits": j, "when it has ended": whole} {
 			bubble(t, name+" "+at, func(t *testing.T) {
-				x := x
-				if j == whole && x.late != "" {
-					x.want = x.late
-				}
 				err := j.Check(t.Context(), event(x.on))
 				if d, ok := errors.AsType[*replay.Difference](err); x.want == "" && err != nil || x.want != "" && (!ok || !strings.Contains(d.Text, x.want)) {
 					t.Errorf("%v, want %q", err, x.want)

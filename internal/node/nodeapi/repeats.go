@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/net/runner"
 )
 
@@ -26,6 +27,17 @@ func (n *Node) RefuseRepeat(ctx context.Context, method, advice string) error {
 	return refuseRepeat(ctx, method, advice)
 }
 
+// BeforeChange is RefuseRepeat, followed by BeforeEffect.
+func (n *Node) BeforeChange(ctx context.Context, method, advice string) error {
+	if !n.HasDurableEvents.Load() {
+		return nil
+	}
+	if err := refuseRepeat(ctx, method, advice); err != nil {
+		return err
+	}
+	return runner.BeforeEffect(ctx)
+}
+
 func refuseRepeat(ctx context.Context, method, advice string) error {
 	guard := runner.GuardOf(ctx)
 	if guard == nil {
@@ -37,9 +49,24 @@ func refuseRepeat(ctx context.Context, method, advice string) error {
 
 // ChangeOnce makes a change with an ID once for all calls of a durable handler, and returns its result to each. method
 // names the change, and identity tells it from others. IsGuarded must be true for ctx, and is false for the context of change.
-func ChangeOnce(ctx context.Context, method string, identity []string, change func(context.Context) ([]byte, error)) ([]byte, error) {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", identity))
-	return runner.GuardOf(ctx).ChangeOnce(method, fmt.Sprintf("%x", sum[:16]), func() ([]byte, error) {
+func ChangeOnce(ctx context.Context, method string, identity []any, change func(context.Context) ([]byte, error)) ([]byte, error) {
+	sum := sha256.New()
+	for _, part := range identity {
+		b, err := codec.AppendIdentity(nil, part) // stays the same when the type gains a field
+		if err != nil {
+			b, _ = codec.AppendAny(nil, part) // change reports a value that cannot be encoded
+		}
+		sum.Write(append(b, 0))
+	}
+	return runner.GuardOf(ctx).ChangeOnce(method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), func() ([]byte, error) {
 		return change(runner.AllowRepeats(ctx))
 	})
+}
+
+// BeforeEffect is runner.BeforeEffect. A node without durable events does not look at ctx.
+func (n *Node) BeforeEffect(ctx context.Context) error {
+	if !n.HasDurableEvents.Load() {
+		return nil
+	}
+	return runner.BeforeEffect(ctx)
 }

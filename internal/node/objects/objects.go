@@ -218,6 +218,10 @@ func (b *Base) Wait(ctx context.Context, op string, o proto.Op) error {
 
 // Destroy destroys the object for all nodes.
 func (b *Base) Destroy(ctx context.Context) error {
+	if err := b.Node.RefuseRepeat(ctx, "Destroy", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	if b.Err != nil {
 		return b.Err
 	}

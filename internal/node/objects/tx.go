@@ -284,6 +284,9 @@ func (tx *Tx) attempt(f func(*TxHandle) error, mayWait bool) (conflict *Conflict
 	case err == nil && tx.changes && tx.owner.nesting.isNested():
 		tx.err = errNested
 	case err == nil && tx.changes:
+		if tx.err = tx.owner.Node.RefuseRepeat(tx.ctx, "a transaction with changes", nodeapi.UseAction); tx.err != nil {
+			break
+		}
 		if tx.err = tx.readmitLocally(); tx.err == nil {
 			tx.err = tx.confirm(commit, nil)
 		}

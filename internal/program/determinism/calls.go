@@ -160,8 +160,9 @@ func (c *checker) addLibraryCall(s *summary, site ast.Expr, fn *types.Func) {
 		found.Do = "take the lock within one action, or let runs take turns with Limits.KeyConcurrency and a Key"
 	}
 
-	if call, ok := site.(*ast.CallExpr); ok && matches(name, "executor.Submit Node.TellRun Node.AskRun") && slices.ContainsFunc(call.Args, c.givesID) {
-		c.effects[site] = true // it happens once, but must not happen too early
+	call, isCall := site.(*ast.CallExpr)
+	if isCall && (matches(name, "executor.Submit Node.TellRun Node.AskRun") && slices.ContainsFunc(call.Args, c.givesID) || slices.ContainsFunc(call.Args, c.isRepeatable)) {
+		c.effects[site] = true // it happens once or may be repeated, but must not happen too early
 		return
 	}
 	c.report(s, site, found)
@@ -173,6 +174,9 @@ func mayFail(signature *types.Signature) bool {
 		return isError(result.Type()) || strings.HasPrefix(typeName(result.Type()), "iter.")
 	})
 }
+
+// isRepeatable reports whether an argument is a call of distgear.Repeatable.
+func (c *checker) isRepeatable(arg ast.Expr) bool { return c.calleeName(arg) == Library+".Repeatable" }
 
 // givesID reports whether an argument is an executor.ID, or a Signal with an ID.
 func (c *checker) givesID(arg ast.Expr) bool {

@@ -3,13 +3,11 @@ package situations
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -20,7 +18,7 @@ import (
 	"github.com/distgear/distgear/record"
 )
 
-// This file is about what a durable handler starts besides its steps: Event.RaiseFrom, and the warnings of the rest.
+// This file is about what a durable handler starts besides its steps: Event.RaiseFrom.
 
 // noting returns a durable event whose effect is its input. The hub forgets its runs after a minute.
 func noting(w *world) *distgear.Event[string, string] {
@@ -281,64 +279,4 @@ func TestRaiseFromAndSnoozeInACluster(t *testing.T) {
 	must.OK(t, err)
 	_, err = task.Wait(t.Context())
 	must.OK(t, err)
-}
-
-// warnings collects the kinds that a node's warnings about durable handlers name.
-type warnings struct {
-	slog.Handler
-	world
-}
-
-func (w *warnings) Enabled(context.Context, slog.Level) bool { return true }
-func (w *warnings) WithAttrs([]slog.Attr) slog.Handler       { return w }
-
-func (w *warnings) Handle(_ context.Context, r slog.Record) error {
-	if _, remedy, ok := strings.Cut(r.Message, "whenever its run resumes: use "); ok && r.Level == slog.LevelWarn {
-		text := strings.Trim(strings.Fields(remedy)[0], ",")
-		r.Attrs(func(a slog.Attr) bool {
-			text += " " + a.Value.String()
-			return true
-		})
-		w.apply(context.Background(), text)
-	}
-	return nil
-}
-
-func TestWarningsOfWhatAReplayRepeats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		log := &warnings{Handler: slog.DiscardHandler}
-		n := geartest.Alone(t, geartest.Nodes{Configure: func(c *distgear.Config) { c.Logger = slog.New(log) }}).Here()
-		jobs := executor.Config{Durable: true}.New(n, "jobs")
-
-		var w world
-		note, called, sent, submitted := noting(&w), w.action("called"), w.action("sent"), w.action("submitted")
-		careless := func(ctx context.Context) error {
-			_, errOfCall := called.Call(ctx, n, distgear.Any(), "x")
-			errOfSend := sent.Send(ctx, n, distgear.Any(), "x")
-			_, errOfSubmit := executor.Submit(ctx, jobs, submitted, "x")
-			_, errOfRaise := note.Raise(ctx, n, "x")
-			return errors.Join(errOfCall, errOfSend, errOfSubmit, errOfRaise)
-		}
-		step := &distgear.Action[string, string]{Name: "step", Do: func(ctx context.Context, in string) (string, error) { return in, careless(ctx) }}
-
-		careful := raiser(func(ctx context.Context, r *distgear.Run) error {
-			_, errOfStep := step.Run(ctx, r, distgear.Any(), "x")
-			_, errOfSubmit := executor.Submit(ctx, jobs, submitted, "x", executor.ID("task"))
-			_, errOfRaise := note.Raise(ctx, n, "x", distgear.ID("run"))
-			_, errOfRaiseFrom := note.RaiseFrom(ctx, r, "x")
-			return errors.Join(errOfStep, errOfSubmit, errOfRaise, errOfRaiseFrom)
-		})
-		careful.Name = "careful"
-		e := raiser(func(ctx context.Context, _ *distgear.Run) error {
-			derived, cancel := context.WithCancel(ctx)
-			defer cancel()
-			return careless(derived)
-		})
-		must.OK(t, n.Handle(note, called, sent, step, careful, e))
-
-		wantResult(t, must.Raise(t, n, careful, "x"), "x")
-		log.want(t)
-		wantResult(t, must.Raise(t, n, e, "x"), "x")
-		log.want(t, "Action.Run raiser called", "Action.Run raiser sent", "Action.Run raiser submitted", "Event.RaiseFrom raiser note")
-	})
 }

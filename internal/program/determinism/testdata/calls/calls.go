@@ -124,6 +124,7 @@ var _ = distgear.Event[int, int]{Durable: true, On: func(ctx context.Context, r 
 
 	_, _ = executor.Submit(ctx, pool, step, in, executor.ID("once"))
 	_ = r.Node().TellRun(ctx, "other", distgear.Signal{Name: "paid", ID: "once"})
+	_, _ = step.Call(distgear.Repeatable(ctx), r.Node(), distgear.Any(), in)
 	_, _ = r.Members(ctx)
 	_, _ = child.RaiseFrom(ctx, r, in)
 	return child.Run(limited, r, distgear.Any(), in)

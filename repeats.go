@@ -1,0 +1,114 @@
+package distgear
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/record"
+)
+
+// Repeatable declares that the calls with the returned context may be repeated.
+//
+// The handler of a durable event is called again whenever its run resumes. So a change with its context, such as
+// [Action.Call] or a write to a shared map, fails with [ErrInvalid] unless the run's journal can record it. Use Repeatable
+// where a repetition does no harm, as for an action that only reads:
+//
+//	price, err := quote.Call(distgear.Repeatable(ctx), r.Node(), distgear.Any(), item)
+//
+// The result is not recorded either, so the handler's later calls must not depend on it. In any other context,
+// Repeatable has no effect.
+func Repeatable(ctx context.Context) context.Context { return runner.AllowRepeats(ctx) }
+
+// The lines that a durable handler writes in place of a change that its journal cannot record.
+const (
+	useActionRun = "write `out, err := action.Run(ctx, r, distgear.Any(), in)`"
+	useRaiseFrom = "write `id, err := event.RaiseFrom(ctx, r, in)`, or `out, err := event.Run(ctx, r, distgear.Any(), in)` to wait for it"
+	useSignalID  = "give the signal an ID, as in `distgear.Signal{Name: name, Value: v, ID: string(r.ID()) + \"-1\"}`"
+)
+
+// raiseOnce is Raise with the context of a durable handler. wanted is the ID in opts, if any.
+func (e *Event[In, Out]) raiseOnce(ctx context.Context, n *Node, in In, wanted string, opts []RaiseOption) (*Future[Out], error) {
+	signal, at := findSignal(opts)
+	if wanted == "" || at >= 0 && signal.ID == "" || !e.Durable && !n.isDurable(e.Name) {
+		if err := n.api.RefuseRepeat(ctx, "Event.Raise", useRaiseFrom); err != nil {
+			return nil, err
+		}
+		return e.Raise(Repeatable(ctx), n, in, opts...)
+	}
+
+	var f *Future[Out]
+	id, err := nodeapi.ChangeOnce(ctx, "Event.Raise", []any{wanted, signal.ID, in}, func(ctx context.Context) (id []byte, err error) {
+		if f, err = e.Raise(ctx, n, in, opts...); err != nil {
+			return nil, err
+		}
+		return []byte(f.ID()), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if f != nil {
+		return f, nil
+	}
+
+	// The run may be forgotten by now, which matters only to a handler that waits for it.
+	if f, err = e.Find(ctx, n, record.RunID(id)); err != nil {
+		var none Out
+		f = &Future[Out]{id: record.RunID(id), done: make(chan struct{})}
+		f.resolve(none, fmt.Errorf("%w: run %s was raised before this replay: %w", ErrUnknown, id, err))
+	}
+	return f, nil
+}
+
+// tellOnce is TellRun with the context of a durable handler.
+func (n *Node) tellOnce(ctx context.Context, id record.RunID, s Signal) error {
+	_, err := n.signalOnce(ctx, "Node.TellRun", id, &s, func(ctx context.Context) ([]byte, error) { return nil, n.TellRun(ctx, id, s) })
+	return err
+}
+
+// askOnce sends m, which encodes s, and waits for the reply. A durable handler gets the recorded reply, if there is one.
+func (n *Node) askOnce(ctx context.Context, id record.RunID, s *Signal, m runlog.Message) (node string, report wire.Report, err error) {
+	if !n.api.IsGuarded(ctx) {
+		return n.durableRuns.Ask(ctx, string(id), m)
+	}
+
+	var reply struct {
+		Node   string
+		Report wire.Report
+	}
+	encoded, err := n.signalOnce(ctx, "Node.AskRun", id, s, func(ctx context.Context) (_ []byte, err error) {
+		if reply.Node, reply.Report, err = n.durableRuns.Ask(ctx, string(id), m); err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	})
+	if err == nil {
+		err = json.Unmarshal(encoded, &reply)
+	}
+	return reply.Node, reply.Report, err
+}
+
+// signalOnce calls send, which sends s to a run, once for all calls of the durable handler of ctx.
+func (n *Node) signalOnce(ctx context.Context, method string, id record.RunID, s *Signal, send func(context.Context) ([]byte, error)) ([]byte, error) {
+	if s.ID != "" {
+		return nodeapi.ChangeOnce(ctx, method, []any{id, s.Name, s.ID, s.Value}, send)
+	}
+	if err := n.api.RefuseRepeat(ctx, method, useSignalID); err != nil {
+		return nil, err
+	}
+	return send(Repeatable(ctx))
+}
+
+// endOnce calls end, which ends a run. In a durable handler it returns the recorded error instead, if there is a record:
+// the ID may belong to a new run by then.
+func (n *Node) endOnce(ctx context.Context, method string, id record.RunID, end func(context.Context) error) error {
+	if !n.api.IsGuarded(ctx) {
+		return end(ctx)
+	}
+	_, err := nodeapi.ChangeOnce(ctx, method, []any{id}, func(ctx context.Context) ([]byte, error) { return nil, end(ctx) })
+	return err
+}
