@@ -121,7 +121,7 @@ func (r *Run) Members(ctx context.Context) ([]cluster.Member, error) {
 func (r *Run) Sleep(ctx context.Context, d time.Duration) error { return r.inner.Sleep(ctx, d) }
 
 // Approve waits for the named decision; see [Node.ApproveRun]. The run must be durable, and may be
-// suspended as in [Run.Sleep].
+// suspended as in [Run.Sleep]. Each call is a request of its own, and takes only the decision about that.
 func (r *Run) Approve(ctx context.Context, name string) (record.Approval, error) {
 	return r.inner.AwaitApproval(ctx, name)
 }

@@ -11,11 +11,13 @@ import (
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/stepvalues"
 	"github.com/distgear/distgear/record"
@@ -147,6 +149,9 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	c.fromDurableRun = how&fromDurableRun != 0
 	c.isStored = c.fromDurableRun
 	ctx.CommandKey, ctx.Scope = c.Key, o.scope
+	if o.event && !o.durable && n.hasChosenID(w, how) {
+		ctx.CommandKey = n.markedKey(w)
+	}
 	if n.cfg.Tracer != nil {
 		n.startHandlerSpan(ctx, w, from)
 	}
@@ -155,6 +160,20 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	}
 	out, lent, err := serveRecovering(ctx, o.handler, c)
 	return n.finishCommand(ctx, o, now, out, err), lent
+}
+
+// hasChosenID reports whether a command raises a run whose ID the raiser has chosen.
+func (n *Node) hasChosenID(w *wire.Command, how serveFlags) bool {
+	// A node without a hub reserves no IDs.
+	return how&reserved != 0 || n.endpoint == nil && w.Flags == wire.Event && w.Key != "" && !n.runs.HasGenerated(w.Key)
+}
+
+// markedKey returns the idempotency key of such a run, which is not durable. It is separate from serve, whose stack
+// frame is retained while the handler waits.
+//
+//go:noinline
+func (n *Node) markedKey(w *wire.Command) string {
+	return w.Key + ids.Mark(n.api.SealingKey().HideSum(nodeapi.PayloadSum(w.Input), w.Key))
 }
 
 // serveOnce is serve for a command of a durable run. A large result is stored even if the owner is this node: the

@@ -229,7 +229,7 @@ func problemOfTask(err error) *problem {
 	case is(distgear.ErrUnknown), is(distgear.ErrTimeout), is(context.DeadlineExceeded):
 		p.Status, p.slug, p.Outcome = http.StatusGatewayTimeout, "outcome-unknown", "unknown"
 	case is(distgear.ErrConflict):
-		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The task with this ID is of another action"
+		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The task with this ID has another action, input or batch"
 	case is(executor.ErrState):
 		p.Status, p.slug = http.StatusConflict, "conflict"
 	case is(distgear.ErrInvalid):

@@ -147,7 +147,7 @@ func decide(ctx context.Context, n *distgear.Node, from io.Reader) error {
 
 		a := record.Approval{Approved: words[1] == "yes", By: words[2], Reason: strings.Join(words[3:], " ")}
 		switch err := n.ApproveRun(ctx, record.RunID(words[0]), decision, a); {
-		case errors.Is(err, distgear.ErrNoRun), errors.Is(err, distgear.ErrInvalid): // it has ended
+		case errors.Is(err, distgear.ErrNoRun), errors.Is(err, distgear.ErrInvalid), errors.Is(err, distgear.ErrConflict): // it has ended, or is decided
 			fmt.Println(words[0], "waits for no decision:", err)
 		case err != nil:
 			return err
@@ -251,8 +251,8 @@ func (b *buyer) setLimit(ctx context.Context, in purchase) (string, error) {
 func (b *buyer) refuse(ctx context.Context, r *distgear.Run, id string) (bool, error) {
 	//distgear:accept effect only the first decision counts, so a repetition changes nothing
 	err := r.Node().ApproveRun(ctx, record.RunID(id), decision, record.Approval{By: "nobody", Reason: "in time"})
-	if errors.Is(err, distgear.ErrNoRun) || errors.Is(err, distgear.ErrInvalid) {
-		return false, nil // it has ended
+	if errors.Is(err, distgear.ErrNoRun) || errors.Is(err, distgear.ErrInvalid) || errors.Is(err, distgear.ErrConflict) {
+		return false, nil // it has ended, or is decided
 	}
 	return err == nil, err
 }

@@ -61,7 +61,7 @@ func (s *Scope) Locate(key string) Position {
 	case s.Operation == Task:
 		return Position{Task: ids.Unmarked(key)}
 	case s.Operation == Event && !undo:
-		return Position{Run: key}
+		return Position{Run: ids.Unmarked(key)}
 	}
 
 	// The key of a step is run/plan/step/do. The ID of a nested run is such a key itself, with
@@ -78,7 +78,7 @@ func (s *Scope) Locate(key string) Position {
 			plan = i + 1
 		}
 	}
-	return Position{Run: strings.Join(parts[:plan], "/"), Plan: parts[plan], Step: strings.Join(parts[plan+1:last], "/"), Undo: undo}
+	return Position{Run: strings.Join(parts[:plan], "/"), Plan: parts[plan], Step: ids.Unmarked(strings.Join(parts[plan+1:last], "/")), Undo: undo}
 }
 
 // Each calls f with the name and the value of each text that is set.

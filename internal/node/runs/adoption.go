@@ -155,7 +155,7 @@ func allStepsOK(x *journal.PlanHistory) bool {
 
 // hasRetryKey reports whether a retry has decided on the key of one of a plan's steps.
 func (ds *durableState) hasRetryKey(x *journal.PlanHistory) bool {
-	return slices.ContainsFunc(x.Shape.Steps, func(s journal.Step) bool { return ds.past.RetryKey(x.Shape.Name, s.Name) != "" })
+	return slices.ContainsFunc(x.Shape.Steps, func(s journal.Step) bool { return ds.past.HasRetryKey(x.Shape.Name, s.Name) })
 }
 
 // notePair remembers that m is taken for x, if m thereby gets the result or the key of a step with another input, or

@@ -138,7 +138,7 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 		rec.Journal, err = timelineFromJournal(&v, at, units)
 	}
 	rec.Durable = true
-	addWaits(&rec, v.Waits)
+	addWaits(&rec, numberWaits(&v))
 	if err != nil { // for example, a newer version wrote the journal; the owner can read it
 		rec.Error = err.Error()
 	}

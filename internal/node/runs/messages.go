@@ -22,6 +22,8 @@ type SignalQuery struct {
 	// If Limited is set, the wait ends with ErrNoMessage after Within.
 	Limited bool
 	Within  time.Duration
+
+	isApproval bool // the wait is a request, whose signal may have a number after the name: see awaitedSignals
 }
 
 // ErrNoMessage ends a wait whose SignalQuery.Within has passed.
@@ -73,13 +75,14 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 		ds.noteCallAt(recorded.Begin)
 	}
 
+	w.names = append(w.nameSpace[:0], ds.awaitedSignals(&q, recorded == nil)...)
 	if m, over, err := ds.pollMessage(&q, w, recorded); over {
 		ds.flush(time.Now())
 		r.mu.Unlock()
 		return m, err
 	}
 
-	w.ready, w.names = make(chan struct{}), append(w.nameSpace[:0], q.Names...)
+	w.ready = make(chan struct{})
 	ds.addWaiter(w)
 	ds.flush(time.Now())
 	r.mu.Unlock()
@@ -166,7 +169,7 @@ func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal
 	}
 
 	// The signal may have arrived before the call.
-	i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return slices.Contains(q.Names, s.Name) })
+	i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return slices.Contains(w.names, s.Name) })
 	if i >= 0 && w.branch.mayTakeSignal() {
 		s := ds.Signals[i]
 		ds.Signals = slices.Delete(ds.Signals, i, i+1)
@@ -196,8 +199,9 @@ func (ds *durableState) takeSignal(s *journal.Signal, replies bool, in *branch) 
 		talk.Received = append(talk.Received, s.Number)
 	}
 
-	ds.past.EndWaits(s.Name)
-	ds.journalSignalResult(in, journal.SignalValue, s.Name, s.Value)
+	name := journaledName(s.Name)
+	ds.past.EndWaits(name)
+	ds.journalSignalResult(in, journal.SignalValue, name, s.Value)
 	ds.takenSignals = append(ds.takenSignals, s.Number)
 	return m
 }

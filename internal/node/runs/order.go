@@ -141,7 +141,7 @@ func (ds *durableState) journalOpenWaits() {
 		if w.sleep != nil {
 			continue
 		}
-		if record := ds.past.BeginWait(w.names); record != nil {
+		if record := ds.past.BeginWait(journaledNames(w.names)); record != nil {
 			ds.unit.Add(record)
 		}
 	}

@@ -25,13 +25,13 @@ func (f Finder) Retry(ctx context.Context, id record.RunID) error {
 	return err
 }
 
-// useRetryKeys gives the steps of a plan the keys that a retry of the run has chosen.
+// useRetryKeys gives the steps of a plan the keys that a retry of the run has chosen, or that markKeys has recorded.
 func (ds *durableState) useRetryKeys(p *Plan) {
-	if ds.past == nil || !ds.past.IsRetried() {
+	if ds.past == nil {
 		return
 	}
 	for _, s := range p.Steps {
-		if key := ds.past.RetryKey(p.Name, s.Name); key != "" {
+		if key := ds.past.RecordedKey(p.Name, s.Name); key != "" {
 			s.Key = key
 		}
 	}

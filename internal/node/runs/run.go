@@ -130,6 +130,9 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	d.withheld = ctx.Err() != nil
 	r.plans = append(r.plans, runPlan{plan: p, drive: d})
 	r.markChanged()
+	if past == nil {
+		r.markKeys(p)
+	}
 	if r.durable == nil {
 		d.start()
 	} else if f := r.beginDurablePlan(ctx, d, past, in); f != nil {

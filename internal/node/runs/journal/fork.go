@@ -307,7 +307,7 @@ func (f *fork) commandKey(plan, step int) string {
 	if k := p.inheritedKeys[step]; k != "" {
 		return k
 	}
-	return cmp.Or(f.history.RetryKey(p.shape.Name, p.shape.Steps[step].Name), f.usualKey(plan, step))
+	return cmp.Or(f.history.RecordedKey(p.shape.Name, p.shape.Steps[step].Name), f.usualKey(plan, step))
 }
 
 // usualKey returns the key that a step has in this run before any retry.

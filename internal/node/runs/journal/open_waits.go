@@ -50,6 +50,16 @@ func (h *History) EndWaits(signal string) {
 	maps.DeleteFunc(h.openWaits, func(_ string, w *openWait) bool { return slices.Contains(w.names, signal) })
 }
 
+// EndedWaits returns the recorded results of the waits for a signal, in their order.
+func (h *History) EndedWaits(signal string) (ended []*SignalWait) {
+	for _, c := range h.byKey[SignalKey(signal)].all {
+		if !c.IsOpenWait() {
+			ended = append(ended, c.Signal)
+		}
+	}
+	return ended
+}
+
 // fileOpenWaits adds the waits that are open at the end of the journal to its calls.
 func (h *History) fileOpenWaits() {
 	if len(h.openWaits) == 0 {

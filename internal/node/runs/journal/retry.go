@@ -49,28 +49,22 @@ func parseRetryKey(b []byte) retryKey {
 }
 
 // IsRetried reports whether the journal is that of a retry.
-func (h *History) IsRetried() bool { return len(h.values[retriesValue]) > 0 }
+func (h *History) IsRetried() bool {
+	recorded := h.values[retriesValue]
+	return len(recorded) > 0 && string(recorded[0]) != noRetries
+}
 
 // RetriedAt returns the time of the latest retry in ns since 1970, or 0. h may be nil.
 func (h *History) RetriedAt() int64 {
-	if h == nil {
+	if h == nil || !h.IsRetried() {
 		return 0
 	}
 	return h.retriedAt
 }
 
-// RetryKey returns the key that a retry has given to a step, or "" if the step has its usual key.
-func (h *History) RetryKey(plan, step string) string {
-	if recorded := h.values[keyValue+plan+"/"+step]; len(recorded) > 0 {
-		return parseRetryKey(recorded[0]).key
-	}
-	return ""
-}
-
 // StandsFromEarlierTry reports whether a step may have had an effect before a retry, which was not undone.
 func (h *History) StandsFromEarlierTry(plan, step string) bool {
-	recorded := h.values[keyValue+plan+"/"+step]
-	return len(recorded) > 0 && parseRetryKey(recorded[0]).stands
+	return h.recordedKey(plan, step).stands
 }
 
 // A Retrial is the result of Retry.
@@ -452,8 +446,8 @@ func (t *retry) dropPlan(number int) {
 // renewKey gives a step a key that it has never had.
 func (t *retry) renewKey(plan, step int) {
 	shape := t.plans[plan].shape
-	key := strings.TrimSuffix(t.usualKey(plan, step), wire.DoSuffix) + "~" + strconv.Itoa(t.number) + wire.DoSuffix
-	t.keys[shape.Name+"/"+shape.Steps[step].Name] = retryKey{key: key}
+	name, usual := shape.Name+"/"+shape.Steps[step].Name, strings.TrimSuffix(t.usualKey(plan, step), wire.DoSuffix)
+	t.keys[name] = retryKey{key: usual + markOf(t.keys[name].key, usual) + "~" + strconv.Itoa(t.number) + wire.DoSuffix}
 }
 
 // keepKey records that a step runs again although its effect may stand. inherited says that another run did it.
