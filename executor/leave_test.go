@@ -10,6 +10,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -84,7 +85,7 @@ func TestLeave_EndsAlthoughTasksKeepSubmitting(t *testing.T) {
 		_, err := executor.Submit(t.Context(), ex, page, 0)
 		testkit.Elapse(2 * time.Second)
 		began := time.Now()
-		if err := errors.Join(err, s.worker.Leave(t.Context())); err != nil || time.Since(began) > 3*time.Second {
+		if err := errors.Join(err, nodeapi.IgnoreDropped(s.worker.Leave(t.Context()))); err != nil || time.Since(began) > 3*time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})

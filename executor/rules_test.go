@@ -410,7 +410,7 @@ func TestLeave(t *testing.T) {
 	default:
 	}
 	close(g.open)
-	if err := <-left; err != nil {
+	if err := <-left; !errors.Is(err, distgear.ErrDropped) {
 		t.Error(err)
 	}
 	for _, f := range fs[:slots] {

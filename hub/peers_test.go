@@ -24,6 +24,12 @@ func threeHubs(t *testing.T) []*hub.Hub {
 // hubsAt starts three hubs that are one at these routes.
 func hubsAt(t *testing.T, routes []string) []*hub.Hub {
 	t.Helper()
+	return hubsWithoutFiles(t, routes, hub.InMemory)
+}
+
+// hubsWithoutFiles is hubsAt with a Dir that is empty or hub.InMemory.
+func hubsWithoutFiles(t *testing.T, routes []string, dir string) []*hub.Hub {
+	t.Helper()
 	hubs := make([]*hub.Hub, 3)
 	errs := make([]error, 3)
 	var wg sync.WaitGroup
@@ -32,7 +38,7 @@ func hubsAt(t *testing.T, routes []string) []*hub.Hub {
 			ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 			defer cancel()
 			hubs[i], errs[i] = hub.Start(ctx, hub.Config{
-				Listen: "127.0.0.1:0", Name: fmt.Sprint("h", i), Route: routes[i], Peers: routes, TTL: testkit.TTL, Logger: quiet(),
+				Listen: "127.0.0.1:0", Name: fmt.Sprint("h", i), Route: routes[i], Peers: routes, Dir: dir, TTL: testkit.TTL, Logger: quiet(),
 			})
 		})
 	}

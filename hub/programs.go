@@ -35,18 +35,20 @@ func (p programHost) Ledger() (stored programhub.Ledger, decides bool) {
 	defer h.mu.Unlock()
 
 	if h.ledgerServer != nil {
-		stored = programLedger{srv: h.ledgerServer, hasDir: h.cfg.Dir != ""}
+		stored = programLedger{srv: h.ledgerServer, hasDir: h.cfg.Dir != "", isUnstored: h.isUnstored}
 	}
 	return stored, h.authority != nil
 }
 
 // programLedger implements programhub.Ledger.
 type programLedger struct {
-	srv    *ledgerServer
-	hasDir bool
+	srv        *ledgerServer
+	hasDir     bool
+	isUnstored bool
 }
 
 func (l programLedger) Writer() bool      { return l.srv.ledger.Writer() }
+func (l programLedger) IsUnstored() bool  { return l.isUnstored }
 func (l programLedger) OutlivesHub() bool { return l.srv.multiHub || l.hasDir }
 
 func (l programLedger) Visit(ctx context.Context, visit func(*fsm.State)) error {

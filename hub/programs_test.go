@@ -186,6 +186,17 @@ func TestPrograms_Refusals(t *testing.T) {
 	})
 }
 
+func TestPrograms_DurableAtThreeHubsNeedsDirectories(t *testing.T) {
+	t.Parallel()
+	url := hubsWithoutFiles(t, testkit.FreeAddrs(t, 3), "")[0].URL()
+
+	_, conn := protocoltest.Pipe(t)
+	_, err := relay.Attach(t.Context(), relay.Config{Hub: url, Name: "render", Build: "one", Durable: true, TTL: 3 * testkit.TTL}, conn)
+	if err == nil || !strings.Contains(err.Error(), "--dir data") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestPrograms_MemberWaitsForHome(t *testing.T) {
 	t.Parallel()
 	h := newProgramHub(t, false)

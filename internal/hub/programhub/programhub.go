@@ -63,6 +63,9 @@ type Ledger interface {
 	// OutlivesHub reports whether the ledger remains when this hub's process ends.
 	OutlivesHub() bool
 
+	// IsUnstored reports whether the ledger is only in memory, although the hub was not asked to keep it there.
+	IsUnstored() bool
+
 	// MayHaveProgram reports false only if the ledger is known to have no program of this name.
 	// Unlike Visit, it does not wait while the ledger is busy.
 	MayHaveProgram(name string) bool

@@ -117,6 +117,8 @@ func (srv *Server) locate(query proto.ProgramQuery, stored Ledger, found ledgerP
 		answer.Refusal = fmt.Sprintf("its build is below feature level %d: build it with release %s of DistGear or a later one", proto.MinLevel, proto.MinRelease)
 	case query.Copy && (found.isRun || inMemory) && !isState:
 		answer.Refusal = program.NameHasHome
+	case query.Durable && outlivesHub && stored.IsUnstored() && !found.isRun && !isState && !inMemory: // what runs already continues
+		answer.Refusal = "it is to be durable, and the hubs have no directories; start them with --dir data, or with --dir :memory: to accept that it ends with them"
 	case query.Copy && outlivesHub:
 		answer.Prefix, answer.Durable = srv.prefix, true
 	case query.Copy:

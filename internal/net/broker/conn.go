@@ -140,9 +140,7 @@ func Dial(ctx context.Context, cfg ConnConfig) (*Conn, error) {
 	if c.dialer.silence != nil {
 		c.dialer.wg.Go(func() { c.dialer.watchSilence(c.nc) })
 	}
-	if c.ExposesToken() {
-		c.log.Warn(ExposedTokenWarning)
-	}
+	c.warnIfTokenIsExposed()
 	return c, nil
 }
 

@@ -111,6 +111,12 @@ func (c *Conn) ExposesToken() bool {
 	return slices.ContainsFunc(c.dialer.configured, func(u *url.URL) bool { return !Loopback(u.Hostname()) })
 }
 
+func (c *Conn) warnIfTokenIsExposed() {
+	if c.ExposesToken() {
+		c.log.Warn(ExposedTokenWarning)
+	}
+}
+
 // Certificates returns the TLS folder with which the connection is made, or nil if there is none.
 func (c *Conn) Certificates() *certs.Set {
 	if c.dialer == nil {
