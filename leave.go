@@ -92,8 +92,8 @@ func (n *Node) Leave(ctx context.Context) error {
 			workErr = n.unfinishedError(why)
 		}
 	}
-	if !hubAnswers && n.endpoint != nil {
-		n.api.Drops().Add(n.endpoint.UnconfirmedSends(), "sends that may not have arrived, because the hub does not respond")
+	if s := n.session.Load(); s != nil && !hubAnswers {
+		n.api.Drops().Add(n.endpoint.CountSentSince(s.HeardAt()), "nodes at which sends may not have arrived, because the hub does not respond")
 	}
 	n.cancelCommands(ctx)
 

@@ -353,6 +353,7 @@ func (s *Session) renewLease(sent time.Time) {
 	ttl := s.TTL()
 	end := int64(sent.Sub(s.start) + ttl - ttl/5)
 	if end > s.leaseEnd.Load() && !s.currentStatus().left {
+		s.heardAt.Store(sent.UnixNano())
 		s.leaseEnd.Store(end)
 		signal(s.leaseChanged)
 	}

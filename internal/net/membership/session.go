@@ -75,6 +75,7 @@ type Session struct {
 	ttl         atomic.Int64  // the hub's time-to-live, in ns
 	level       atomic.Uint32 // the latest Stamp.Level
 	isUnstored  atomic.Bool   // the latest Stamp.Unstored
+	heardAt     atomic.Int64  // see HeardAt
 	view        lazyView
 	viewVersion atomic.Uint64 // of view, which this spares making
 	kindsRev    atomic.Uint64 // incremented by SetKinds
@@ -222,6 +223,10 @@ func (s *Session) TTL() time.Duration { return time.Duration(s.ttl.Load()) }
 
 // Level returns the cluster's feature level as of the last beat: see Stamp.Level.
 func (s *Session) Level() uint8 { return uint8(s.level.Load()) }
+
+// HeardAt returns when the latest request that renewed the lease was sent, in ns since 1970. What this node had
+// published by then has reached NATS.
+func (s *Session) HeardAt() int64 { return s.heardAt.Load() }
 
 // IsUnstored returns Stamp.Unstored as of the last beat.
 func (s *Session) IsUnstored() bool { return s.isUnstored.Load() }

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -352,6 +353,9 @@ func (e *Endpoint) Send(ctx context.Context, to ID, c *wire.Command) error {
 		}
 		if l.sendsIssued-l.sendsCredited < sendWindow {
 			l.sendsIssued++
+			if !strings.HasPrefix(c.Kind, "_") {
+				l.lastSendAt = e.now()
+			}
 			more := l.sendsIssued-l.sendsCredited < sendWindow
 			l.reserveLocked(size)
 			n := len(l.buf)
@@ -375,15 +379,16 @@ func (e *Endpoint) Send(ctx context.Context, to ID, c *wire.Command) error {
 	}
 }
 
-// UnconfirmedSends returns how many sends are not known to have started. Peers confirm them in large batches, so most
-// of them usually have.
-func (e *Endpoint) UnconfirmedSends() (count int) {
+// CountSentSince returns to how many peers the program may have made a Send after a time, in ns since 1970.
+func (e *Endpoint) CountSentSince(since int64) (peers int) {
 	for _, l := range e.allLinks() {
 		l.mu.Lock()
-		count += int(l.sendsIssued - l.sendsCredited)
+		if l.lastSendAt != 0 && l.lastSendAt+int64(2*sweepInterval) > since { // the clock of lastSendAt lags
+			peers++
+		}
 		l.mu.Unlock()
 	}
-	return count
+	return peers
 }
 
 // Load returns the number of commands in flight to a destination, for load balancing. If the

@@ -92,6 +92,7 @@ type link struct {
 	used    int
 	endedAt int64 // when the peer's session ended, in ns since 1970; 0: it has not
 
+	lastSendAt    int64 // of a kind that is not built in, in ns since 1970; 0: never
 	sendsIssued   uint64
 	sendsCredited uint64        // sends that the peer has started
 	credit        chan struct{} // buffer of 1: wakes one blocked Send, which wakes the next

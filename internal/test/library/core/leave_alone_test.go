@@ -108,7 +108,7 @@ func TestTime_LeaveAloneGivesUp(t *testing.T) {
 		raise(t, n, 2, distgear.Delay(time.Hour))
 		time.Sleep(time.Minute)
 		began := time.Now()
-		if err := n.Leave(t.Context()); err != nil || time.Since(began) > time.Second {
+		if err := n.Leave(t.Context()); !errors.Is(err, distgear.ErrDropped) || time.Since(began) > time.Second {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})

@@ -111,7 +111,17 @@ func TestLeave_ReportsSends(t *testing.T) {
 			n := network.JoinHub(network.StartHub("hub", 0, echo), "n")
 			network.Cut("n")
 			must.OK(t, echo.Send(t.Context(), n, distgear.On("hub"), ""))
-			must.Fail(t, n.Leave(t.Context()), distgear.ErrDropped, "sends that may not have arrived")
+			must.Fail(t, n.Leave(t.Context()), distgear.ErrDropped, "sends may not have arrived")
+		})
+	})
+
+	t.Run("but not those that have left it", func(t *testing.T) {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			n := network.JoinHub(network.StartHub("hub", 0, echo), "n")
+			must.OK(t, echo.Send(t.Context(), n, distgear.On("hub"), ""))
+			time.Sleep(time.Minute)
+			network.Cut("n")
+			must.OK(t, n.Leave(t.Context()))
 		})
 	})
 
