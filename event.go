@@ -60,7 +60,8 @@ type Event[In, Out any] struct {
 	Retain time.Duration
 
 	// RetainFailed is Retain for a run that has failed or was cancelled, so that an operator can still find
-	// and fork it. Zero means seven days, or Retain if that is longer.
+	// and retry it. Zero means that a failed run stays until it is retried or deleted. A run that was cancelled or
+	// terminated, and a child, then stay for seven days, or for Retain if that is longer.
 	RetainFailed time.Duration
 
 	// Limits bound the runs of a durable event over the whole cluster. A run that has to wait is on no node, and its

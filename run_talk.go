@@ -50,7 +50,7 @@ func (r *Run) Receive(ctx context.Context, names ...string) (*Message, error) {
 }
 
 // ReceiveWithin is [Run.Receive] for at most d, counted from when the run first reached this call. ok is false
-// if no signal has arrived by then. With a d of zero it does not wait, and so can drain the pending signals.
+// if the hub has accepted no signal by then, even if the run resumes later. With a d of zero it does not wait, and so can drain the pending signals.
 func (r *Run) ReceiveWithin(ctx context.Context, d time.Duration, names ...string) (m *Message, ok bool, err error) {
 	m, err = r.receive(ctx, runs.SignalQuery{Names: names, Replies: true, Limited: true, Within: d})
 	if errors.Is(err, runs.ErrNoMessage) {

@@ -100,7 +100,8 @@ func (o *raiseOptions) checkSignal() error {
 }
 
 // TellRun sends a signal to a durable run. The run keeps the signal until its handler takes it with [Run.Receive].
-// If the run ends before that, its record lists the signal as Untaken, and the node that ended the run logs a warning.
+// If the run ends before that, its record lists the signal as Untaken, and `distgear doctor` fails until an operator
+// acknowledges that: see [record.RepairAcknowledge].
 //
 // A nil error means that the signal is stored, and [ErrUnknown] that it may be. After ErrUnknown, a signal with an
 // ID can safely be sent again. If the run has ended, the error is [ErrInvalid].

@@ -8,7 +8,6 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
-	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -16,8 +15,8 @@ import (
 )
 
 func TestFailedTask_StaysUntilItIsDeleted(t *testing.T) {
-	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
-		ctx, n := t.Context(), start(geartest.Nodes{})
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx, n := t.Context(), network.StartHub("hub", time.Minute)
 		hasFinding := func() bool {
 			health, err := shared.Doctor(ctx, n)
 			must.OK(t, err)
@@ -32,8 +31,8 @@ func TestFailedTask_StaysUntilItIsDeleted(t *testing.T) {
 		must.OK(t, ex.Await(ctx))
 		stop()
 
-		time.Sleep(8 * 24 * time.Hour)
-		must.Equal(t, "a finding after eight days", hasFinding(), true)
+		time.Sleep(61 * time.Minute)
+		must.Equal(t, "a finding after an hour", hasFinding(), true)
 
 		sum, err := executor.Operate(n).Repair(ctx, "mails", executor.Repair{Action: record.RepairDelete, IDs: []executor.TaskID{"t"}, Reason: "seen"}, nil)
 		must.OK(t, err)

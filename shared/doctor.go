@@ -34,7 +34,7 @@ type Health struct {
 // A Finding is something that is wrong, and what to do about it. Among Notes, it is a property
 // of the cluster, and how to change it.
 type Finding struct {
-	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, hung, failed, no-key, no-worker, backlog, stuck, board, parked, alone, stuck-lock, crashing, no-copy, lone-copy, slow, growing, damage, divergence, quarantine, panic, low-memory, large-backlog, disk, certificate, undeclared, paused, erasure, backup
+	Code string `json:"code"` // one of these words, which stay the same: no-hub, no-ledger, trouble, no-standby, behind, directory, level, restored, memory, one-hub, suspect, skew, version, cycle, no-room, hung, failed, untaken, no-key, no-worker, backlog, stuck, board, parked, alone, stuck-lock, crashing, no-copy, lone-copy, slow, growing, damage, divergence, quarantine, panic, low-memory, large-backlog, disk, certificate, undeclared, paused, erasure, backup
 	What string `json:"what"`
 	Do   string `json:"do"`
 

@@ -76,6 +76,9 @@ type durableState struct {
 	waiters      []*waiter
 	suspendTimer *time.Timer // runs while the handler does nothing but wait
 
+	signalsFetchedAt time.Time // the ledger has delivered the signals that it accepted before: see fetchSignals
+	offersSoon       bool      // a timer will call offerSignals
+
 	planHasWaited    bool      // see noteWait
 	lastActive       time.Time // when a plan last added a record, or a plan or a wait began or ended
 	journalBytes     int       // about what the next owner has to replay

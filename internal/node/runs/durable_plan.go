@@ -56,6 +56,10 @@ type durableAttempt struct {
 	shown   record.Attempt
 	claimed bool // the ledger was asked for its outcome
 
+	// Of an earlier owner's attempt in a call of First: see resumeAttempt.
+	asksForEnd bool
+	endedAt    time.Time // zero: it had not ended, or that is not known
+
 	// Of a child.
 	child    uint64 // the number of the run whose end it waits for; 0: it is not known yet
 	detach   func()
@@ -254,10 +258,10 @@ func (d *drive) continueAfterReplay() {
 		switch a := d.durable.attempts[i].attempt; {
 		case a.report == reportFinal || a.madeHere:
 		case d.isChild(d.plan.Steps[a.step]): // sending it again finds the same run
-			d.deferOp(opSend, a)
+			d.resumeAttempt(opSend, a)
 		default:
 			a.attached = true
-			d.deferOp(opAttach, a)
+			d.resumeAttempt(opAttach, a)
 		}
 	}
 	d.applyEffects()

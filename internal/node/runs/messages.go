@@ -53,6 +53,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 		return Message{}, fmt.Errorf("%w: run %s is not durable: only those have signals and approvals", fault.ErrInvalid, r.id)
 	}
 
+	isCancelled := errors.Is(ctx.Err(), context.Canceled) // Err may call a drive's hook, which locks the run
 	if err := ds.enterCall(); err != nil {
 		return Message{}, err
 	}
@@ -67,7 +68,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 
 	// A wait that is over has its deadlines too, because they are recorded in the order of the waits.
 	ds.lastActive = time.Now() // the call may not block: see removeWaiter
-	w := &waiter{replies: q.Replies, branch: in}
+	w := &waiter{replies: q.Replies, branch: in, isCancelled: isCancelled}
 	w.deadline, w.givesUp = ds.callDeadline(ctx, journal.SignalValue+q.Names[0], recorded == nil), ds.giveUpTime(&q, recorded == nil)
 	if recorded == nil {
 		ds.noteCallAt(newCall)
@@ -76,6 +77,9 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 	}
 
 	w.names = append(w.nameSpace[:0], ds.awaitedSignals(&q, recorded == nil)...)
+	if recorded == nil {
+		ds.setCutoff(ctx, w, &q)
+	}
 	if m, over, err := ds.pollMessage(&q, w, recorded); over {
 		ds.flush(time.Now())
 		r.mu.Unlock()
@@ -168,25 +172,19 @@ func (ds *durableState) pollMessage(q *SignalQuery, w *waiter, recorded *journal
 		return m, true, errRollbackBegun
 	}
 
-	// The signal may have arrived before the call.
+	// The signal may have arrived before the call. In a race it waits for its turn, unless the call does not wait.
+	polls := q.Limited && w.givesUp.IsZero()
 	i := slices.IndexFunc(ds.Signals, func(s journal.Signal) bool { return slices.Contains(w.names, s.Name) })
-	if i >= 0 && w.branch.mayTakeSignal() {
+	if i >= 0 && w.isInTime(&ds.Signals[i]) && w.branch.mayTakeSignal() && (w.branch == nil || polls) {
 		s := ds.Signals[i]
 		ds.Signals = slices.Delete(ds.Signals, i, i+1)
 		return ds.takeSignal(&s, q.Replies, w.branch), true, nil
 	}
 
-	switch now := ds.run.host.Clock(); {
-	case w.branch != nil && (!q.Limited || !w.givesUp.IsZero()): // see awaitRivals
-		return m, false, nil
-	case q.Limited && !w.givesUp.After(now) && (w.deadline.IsZero() || !w.deadline.Before(w.givesUp)):
-		err = ErrNoMessage
-	case !w.deadline.IsZero() && !w.deadline.After(now):
-		err = context.DeadlineExceeded
-	default:
+	if !polls { // even if its time is over: see awaitRivals
 		return m, false, nil
 	}
-	return m, true, ds.journalWaitError(w, journal.NoSignal+q.Names[0], err)
+	return m, true, ds.journalWaitError(w, journal.NoSignal+q.Names[0], ErrNoMessage)
 }
 
 // takeSignal journals that a signal was taken. The hub drops the signal when it stores the entry. The caller flushes.

@@ -101,7 +101,7 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 	}
 
 	if attemptCtx == ctx {
-		returned := false
+		returned, began := false, time.Now()
 		defer func() {
 			if !returned { // the handler ended this goroutine
 				gone := fault.Report(fault.Recovered(recover(), debug.Stack()))
@@ -112,7 +112,7 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 		rep = do()
 		returned = true
 		ctx.Progress.Finish() // also of a refused command, which a new owner may be about to redirect
-		t.storeOutcome(e, &rep, now)
+		t.storeOutcome(e, &rep, now.Add(time.Since(began)))
 		return rep
 	}
 

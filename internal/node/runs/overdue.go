@@ -2,33 +2,103 @@ package runs
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
+
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
-// A run may be without an owner when a timer of its race expires. The next owner then finds several branches that can
-// end: by a signal that has arrived meanwhile, or by other timers. Go's scheduler must not choose among them, so a timer
-// lets its rivals go first.
+// The time at which something has happened decides a race, and not the time at which an owner learns of it. A run may be
+// without an owner for hours, and the next one then finds timers, signals and results that could all end a wait. So:
+//
+//   - A wait takes only the signals that the ledger has accepted before its end.
+//   - A wait gives up only after the ledger has delivered all signals that it has accepted until then.
+//   - In a call of First, a timer, a signal or the result of an earlier owner's step is held back until each rival
+//     waits for something later.
 
-// A timer looks at its rivals every rivalsInterval. It waits at most rivalsGrace, because a branch may block outside the run.
+// What is held back looks at its rivals every rivalsInterval. A rival may block outside the run for ever, so it gets only
+// rivalsGrace to reach its next call, or doubtfulGrace if something has happened that it may have been waiting for.
 const (
 	rivalsInterval = time.Millisecond
 	rivalsGrace    = 500 * time.Millisecond
+	doubtfulGrace  = 10 * time.Second
 )
 
-// awaitRivals delays the end of a wait whose time is over, until no rival of its branch can end sooner. It returns the
-// error of ctx if that ends meanwhile. It locks the run itself.
-func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
-	if w.branch == nil {
-		return nil
+// A rivalry says how the rivals of a branch stand to a time. A higher value overrides a lower one.
+type rivalry uint8
+
+const (
+	rivalsAreLater rivalry = iota // each waits for something that comes after the time
+	rivalIsBusy                   // one is outside the run, or between two calls
+	rivalIsEarlier                // one waits for something that has happened before the time, or may have
+)
+
+// rivalsAt compares the rivals of a branch, which may be nil, with a time.
+func (ds *durableState) rivalsAt(in *branch, at time.Time) (worst rivalry) {
+	for b := in; b != nil; b = b.parent {
+		for _, rival := range b.siblings {
+			if rival != b && !rival.hadLost {
+				worst = max(worst, ds.branchAt(rival, at))
+			}
+		}
+	}
+	return worst
+}
+
+func (ds *durableState) branchAt(b *branch, at time.Time) rivalry {
+	waiting := 0
+	for _, w := range ds.waiters {
+		if !b.contains(w.branch) {
+			continue
+		}
+		if end := w.raceTime(); !end.IsZero() && end.Before(at) {
+			return rivalIsEarlier
+		}
+		waiting++
 	}
 
-	for waited := time.Duration(0); waited < rivalsGrace; waited += rivalsInterval {
+	for _, x := range ds.run.plans {
+		if d := x.drive; d != nil && !d.settledOnce && b.contains(d.durable.branch) {
+			if d.mayHaveResultBefore(at) {
+				return rivalIsEarlier
+			}
+			waiting++
+		}
+	}
+
+	if waiting == 0 || waiting < b.open {
+		return rivalIsBusy
+	}
+	return rivalsAreLater
+}
+
+// raceTime is end for a comparison with rivals. A SleepUntil that begins after its time still counts from that time.
+func (w *waiter) raceTime() time.Time {
+	if end := w.end(); w.wanted.IsZero() || end.Before(w.wanted) {
+		return end
+	}
+	return w.wanted
+}
+
+// awaitRivals delays the end of a wait whose time is over, until nothing else can have come first. It returns the error of
+// ctx if that ends meanwhile. It locks the run itself.
+func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
+	began := time.Now()
+	for {
 		ds.run.mu.Lock()
 		ds.lastActive = time.Now() // a suspension would begin the wait again
-		isDecided := ds.stopErr != nil || ds.isFirstToEnd(w) || w.branch.hasLost()
+		mayEnd := ds.mayEndWait(w, time.Since(began))
+		needsSignals := mayEnd && ds.mayLackSignals(w)
 		ds.run.mu.Unlock()
-		if isDecided {
+
+		switch {
+		case needsSignals:
+			ds.fetchSignals(w)
+			continue
+		case mayEnd:
 			return nil
 		}
 
@@ -40,41 +110,135 @@ func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
 			return contextError(ctx)
 		}
 	}
-
-	ds.run.host.Log.Warn("a timer of Run.First ends although another branch is busy, which may have ended first: keep slow work in steps",
-		"event", ds.run.event, "run", ds.run.id)
-	return nil
 }
 
-// isFirstToEnd reports whether each rival of the branch of w waits for something that comes after the end of w.
-func (ds *durableState) isFirstToEnd(w *waiter) bool {
-	for b := w.branch; b != nil; b = b.parent {
-		for _, rival := range b.siblings {
-			if rival != b && !rival.hadLost && !ds.waitsBeyond(rival, w.end()) {
-				return false
-			}
-		}
+// mayEndWait reports whether the rivals of a wait let it end, after it has waited so long for them. It parks the run if
+// it cannot tell which came first.
+func (ds *durableState) mayEndWait(w *waiter, waited time.Duration) bool {
+	if w.branch == nil || ds.stopErr != nil || w.branch.hasLost() {
+		return true
 	}
-	return true
+
+	ds.offerSignals()
+	end := w.raceTime()
+	if rivals := ds.rivalsAt(w.branch, end); rivals != rivalIsBusy {
+		return rivals == rivalsAreLater
+	}
+
+	// A rival that is busy now would have been ready in time, had the run had an owner.
+	wasUnowned := ds.run.host.Clock().Sub(w.end()) > time.Since(time.Unix(0, ds.leasedAt))
+	isEarlier := func(s journal.Signal) bool { return runlog.IsUserSignal(s.Name) && !s.ArrivedAfter(end) }
+	if !wasUnowned || !ds.replay.running && !slices.ContainsFunc(ds.Signals, isEarlier) {
+		return waited >= rivalsGrace
+	}
+
+	if waited >= doubtfulGrace {
+		_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fmt.Sprintf(
+			"a timer of Run.First in run %s is over, but another branch may have ended first, and has made no call for %v: keep slow work in steps, and adopt the run",
+			ds.run.id, doubtfulGrace)})
+	}
+	return ds.stopErr != nil
 }
 
-// waitsBeyond reports whether all open calls of a branch have begun to wait, and none ends before a time by itself.
-func (ds *durableState) waitsBeyond(b *branch, end time.Time) bool {
-	endsSooner := func(w *waiter) bool { return b.contains(w.branch) && !w.end().IsZero() && w.end().Before(end) }
-	if slices.ContainsFunc(ds.waiters, endsSooner) {
+// mayLackSignals reports whether a signal that would decide a wait may be on its way from the ledger.
+func (ds *durableState) mayLackSignals(w *waiter) bool {
+	if ds.Flush == nil || ds.stopErr != nil || ds.released || !ds.signalsFetchedAt.Before(w.end()) || w.branch.hasLost() {
 		return false
 	}
+	return slices.Contains(ds.waiters, w) && slices.ContainsFunc(ds.waiters, func(other *waiter) bool {
+		return len(other.names) > 0 && (other == w || w.branch != nil && other.branch != nil)
+	})
+}
 
-	waiting := 0
-	for _, w := range ds.waiters {
-		if b.contains(w.branch) {
-			waiting++
+// fetchSignals waits until the signals that the ledger has accepted so far are delivered, or w is over. It locks the run itself.
+func (ds *durableState) fetchSignals(w *waiter) {
+	fetched := make(chan struct{})
+	ds.run.mu.Lock()
+	at := laterOf(ds.run.host.Clock(), w.end()) // the estimate of the hub's clock may have gone back
+	if ds.Flush == nil || ds.stopErr != nil || ds.released {
+		ds.run.mu.Unlock()
+		return
+	}
+	ds.Flush(func(err error) {
+		if err != nil {
+			ds.stop(fmt.Errorf("%w: this node's entry was refused: %w", fault.ErrSuspended, err))
+		}
+		close(fetched)
+	})
+	ds.run.mu.Unlock()
+
+	select {
+	case <-fetched:
+		ds.run.mu.Lock()
+		ds.signalsFetchedAt = laterOf(ds.signalsFetchedAt, at)
+		ds.run.mu.Unlock()
+	case <-w.ready:
+	}
+}
+
+// setCutoff determines which signals are too late for a wait that has no result yet.
+func (ds *durableState) setCutoff(ctx context.Context, w *waiter, q *SignalQuery) {
+	now := ds.run.host.Clock()
+	if q.Limited && w.givesUp.IsZero() {
+		w.isCancelled = false // it may drain the signals of a cancelled run
+
+		// The call does not wait. A limit that was computed as the time left says how long ago the wait was to end.
+		if q.Within < 0 {
+			w.cutoff = now.Add(q.Within)
+		}
+		return
+	}
+
+	w.cutoff = w.end()
+	if at, limited := ctx.Deadline(); limited && w.deadline.IsZero() { // it is the run's Timeout
+		if ofRun := now.Add(time.Until(at)); w.cutoff.IsZero() || ofRun.Before(w.cutoff) {
+			w.cutoff = ofRun
 		}
 	}
-	for _, x := range ds.run.plans {
-		if d := x.drive; d != nil && !d.settledOnce && b.contains(d.durable.branch) {
-			waiting++
-		}
+}
+
+// isInTime reports whether a signal has arrived before the wait ended.
+func (w *waiter) isInTime(s *journal.Signal) bool {
+	return !(s.AfterCancel && w.isCancelled) && (w.cutoff.IsZero() || !s.ArrivedAfter(w.cutoff))
+}
+
+// mayTake reports whether a blocked wait may take a signal now. If the signal is only held back, it is offered again soon.
+func (ds *durableState) mayTake(w *waiter, s *journal.Signal) bool {
+	if !slices.Contains(w.names, s.Name) || !w.isInTime(s) || !w.branch.mayTakeSignal() {
+		return false
 	}
-	return waiting > 0 && waiting >= b.open
+	if w.branch == nil || s.At == 0 {
+		return true
+	}
+
+	if w.heldSince.IsZero() {
+		w.heldSince = time.Now()
+	}
+	if ds.isFirst(w.branch, time.UnixMilli(s.At), w.heldSince) {
+		return true
+	}
+
+	ds.lastActive = time.Now()
+	if !ds.offersSoon {
+		ds.offersSoon = true
+		time.AfterFunc(rivalsInterval, func() {
+			ds.run.mu.Lock()
+			defer ds.run.mu.Unlock()
+			ds.offersSoon = false
+			ds.offerSignals()
+		})
+	}
+	return false
+}
+
+// isFirst reports whether a branch may act on what has happened at a time, and was held back since another.
+func (ds *durableState) isFirst(in *branch, at, heldSince time.Time) bool {
+	switch ds.rivalsAt(in, at) {
+	case rivalsAreLater:
+		return true
+	case rivalIsBusy: // a replay has yet to reach the rival's recorded timer
+		return !ds.replay.running && time.Since(heldSince) >= rivalsGrace
+	default:
+		return false
+	}
 }

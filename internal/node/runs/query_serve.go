@@ -17,15 +17,16 @@ import (
 // The kinds of commands that registries send to each other. The input of kindFind, kindCancel and
 // kindResolve is a query in JSON.
 const (
-	kindPage    = "_page"    // takes a listCursor and returns a runsPage, both in JSON
-	kindFind    = "_run"     // returns the record of one run, in JSON
-	kindCancel  = "_cancel"  // cancels a run
-	kindResolve = "_resolve" // resolves a stuck undo
-	kindForget  = "_letgo"   // the durable runs listed in the input have ended
-	kindDrop    = "_drop"    // an operator deletes the run whose ID is the input
-	kindName    = "_name"    // takes a name and returns a nodeapi.NameUse in JSON
-	kindRelease = "_release" // the nested run with the command's key can no longer be undone
-	kindReserve = "_reserve" // takes the sender's life and an event, and returns whether the command's key is free as an ID
+	kindPage       = "_page"    // takes a listCursor and returns a runsPage, both in JSON
+	kindFind       = "_run"     // returns the record of one run, in JSON
+	kindCancel     = "_cancel"  // cancels a run
+	kindResolve    = "_resolve" // resolves a stuck undo
+	kindForget     = "_letgo"   // the durable runs listed in the input have ended
+	kindDrop       = "_drop"    // an operator deletes the run whose ID is the input
+	kindName       = "_name"    // takes a name and returns a nodeapi.NameUse in JSON
+	kindAttemptEnd = "_ended"   // takes an attempt of a durable run, and returns when it has ended
+	kindRelease    = "_release" // the nested run with the command's key can no longer be undone
+	kindReserve    = "_reserve" // takes the sender's life and an event, and returns whether the command's key is free as an ID
 )
 
 // pollTime is how long serveFind waits for a change, and askAll for answers.
@@ -46,15 +47,16 @@ type QueryHandler = func(ctx context.Context, from cluster.NodeName, c *wire.Com
 // QueryHandlers returns the registry's handlers by the kind of command.
 func (g *Registry) QueryHandlers() map[string]QueryHandler {
 	return map[string]QueryHandler{
-		kindPage:    g.servePage,
-		kindFind:    g.serveFind,
-		kindCancel:  g.serveCancel,
-		kindResolve: g.serveResolve,
-		kindRelease: g.serveRelease,
-		kindForget:  g.serveForget,
-		kindReserve: g.serveReserve,
-		kindDrop:    g.serveDrop,
-		kindName:    g.serveName,
+		kindPage:       g.servePage,
+		kindFind:       g.serveFind,
+		kindCancel:     g.serveCancel,
+		kindResolve:    g.serveResolve,
+		kindRelease:    g.serveRelease,
+		kindForget:     g.serveForget,
+		kindReserve:    g.serveReserve,
+		kindDrop:       g.serveDrop,
+		kindName:       g.serveName,
+		kindAttemptEnd: g.serveAttemptEnd,
 	}
 }
 

@@ -30,6 +30,12 @@ type waiter struct {
 	message   Message
 	sleep     *journal.SleepCall // nil for AwaitSignal
 	branch    *branch            // nil outside First
+
+	// See overdue.go.
+	wanted      time.Time // of a SleepUntil that has begun after its time
+	cutoff      time.Time // signals that arrive later are not for this wait; zero: none
+	isCancelled bool      // its context was cancelled before the call
+	heldSince   time.Time // when it first had a signal that it could not take yet
 }
 
 // Sleep waits for d, counted from when the run first reached this call. It returns
@@ -39,7 +45,7 @@ func (r *Run) Sleep(ctx context.Context, d time.Duration) error {
 	if r.durable == nil {
 		return sleepHere(ctx, d)
 	}
-	return r.durable.sleep(ctx, journal.SleepForKey(d), func(now time.Time) time.Time { return now.Add(d) })
+	return r.durable.sleep(ctx, journal.SleepForKey(d), time.Time{}, func(now time.Time) time.Time { return now.Add(d) })
 }
 
 // SleepUntil is Sleep until a time of the cluster's clock.
@@ -49,7 +55,7 @@ func (r *Run) SleepUntil(ctx context.Context, t time.Time) error {
 	}
 
 	// A waiter takes the zero time for no end.
-	return r.durable.sleep(ctx, journal.SleepUntilKey(t), func(now time.Time) time.Time {
+	return r.durable.sleep(ctx, journal.SleepUntilKey(t), t, func(now time.Time) time.Time {
 		if t.Before(now) {
 			return now
 		}
@@ -68,8 +74,9 @@ func sleepHere(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// sleep sleeps until the recorded end of the call with a key or, if the call is new, until end(now). It locks the run itself.
-func (ds *durableState) sleep(ctx context.Context, key string, end func(now time.Time) time.Time) error {
+// sleep sleeps until the recorded end of the call with a key or, if the call is new, until end(now). wanted is the
+// time of a SleepUntil, or zero. sleep locks the run itself.
+func (ds *durableState) sleep(ctx context.Context, key string, wanted time.Time, end func(now time.Time) time.Time) error {
 	if err := ds.enterCall(); err != nil {
 		return err
 	}
@@ -84,6 +91,9 @@ func (ds *durableState) sleep(ctx context.Context, key string, end func(now time
 
 	// A sleep that is over has its deadline too, which later calls with the same context share.
 	w := &waiter{ready: make(chan struct{}), until: time.Unix(0, call.Until), branch: in, sleep: call}
+	if wanted.Before(w.until) && !w.until.After(r.host.Clock()) {
+		w.wanted = wanted
+	}
 	w.deadline = ds.callDeadline(ctx, fmt.Sprint("sleep ", call.Number), false)
 	ds.noteCallAt(cmp.Or(call.Begin, newCall))
 	switch now := r.host.Clock(); {
@@ -283,7 +293,7 @@ const nodeClockSkew = 100 * time.Millisecond
 // the error is journaled under name. It is called without Run.mu.
 func (ds *durableState) await(ctx context.Context, w *waiter, name string) error {
 	until, isOver := w.until, !w.end().IsZero() && !w.end().After(ds.run.host.Clock())
-	if isOver && errors.Is(ctx.Err(), context.DeadlineExceeded) { // w.end tells which of the two came first
+	if isOver && (w.branch == nil || errors.Is(ctx.Err(), context.DeadlineExceeded)) { // w.end tells which of the two came first
 		ctx = context.WithoutCancel(ctx)
 	}
 	if isOver || ds.deadlineLead(ctx, w.deadline) > 0 || !w.givesUp.IsZero() {
@@ -309,6 +319,9 @@ func (ds *durableState) await(ctx context.Context, w *waiter, name string) error
 	case <-w.ready:
 	case <-ctx.Done():
 		err = contextError(ctx)
+		if w.sleep == nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			ds.fetchSignals(w)
+		}
 	}
 
 	ds.run.mu.Lock()
@@ -424,7 +437,10 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 	}
 	ds.lastSignal = s.Number
 
-	if !ds.passToWaiter(&s) {
+	if ds.offersSoon { // an earlier signal is held back, and goes first
+		ds.Signals = append(ds.Signals, s)
+		ds.offerSignals()
+	} else if !ds.passToWaiter(&s) {
 		ds.Signals = append(ds.Signals, s)
 	}
 	ds.flush(time.Now())
@@ -432,7 +448,7 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 
 // passToWaiter gives a signal to a call that waits for it, and reports whether there is one. The caller flushes.
 func (ds *durableState) passToWaiter(s *journal.Signal) bool {
-	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return slices.Contains(w.names, s.Name) && w.branch.mayTakeSignal() })
+	i := slices.IndexFunc(ds.waiters, func(w *waiter) bool { return ds.mayTake(w, s) })
 	if i < 0 {
 		return false
 	}
@@ -459,6 +475,9 @@ func (ds *durableState) offerSignals() {
 // addWaiter registers a blocked call.
 func (ds *durableState) addWaiter(w *waiter) {
 	ds.waiters = append(ds.waiters, w)
+	if w.branch != nil { // a signal may have been held back for this call, or until it
+		ds.offerSignals()
+	}
 	ds.updateSuspendTimer()
 }
 
