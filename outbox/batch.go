@@ -62,6 +62,9 @@ func (f *forwarder) forward(ctx context.Context, o *owner, rows []row) (progress
 	if len(rows) == 0 {
 		return idle, nil
 	}
+	if err := f.node.RequireStorage("outbox", f.table.name); err != nil {
+		return idle, err
+	}
 
 	batch, err := f.prepare(ctx, rows)
 	for err == nil && len(batch) > 0 {

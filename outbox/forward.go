@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
@@ -61,14 +62,16 @@ type forwarder struct {
 	cancel context.CancelFunc
 	loops  sync.WaitGroup // run and reportTroubles
 
-	problem  atomic.Pointer[string] // see Status.Problem; never nil
-	unserved atomic.Pointer[string] // see Status.Unserved; never nil
-	retried  atomic.Bool            // a row may wait below the floor
+	problem    atomic.Pointer[string] // see Status.Problem; never nil
+	unserved   atomic.Pointer[string] // see Status.Unserved; never nil
+	isDiverged atomic.Bool            // the problem is errDiverged
+	retried    atomic.Bool            // a row may wait below the floor
 
 	table   *table // with the patience for the next round
 	floor   floor
-	marks   marks    // as last seen; without a revision they are loaded again
-	removal *removal // of the last batch in marks, if those have a revision; nil once its end was seen
+	marks   marks           // as last seen; without a revision they are loaded again
+	session machine.Session // in which marks were loaded
+	removal *removal        // of the last batch in marks, if those have a revision; nil once its end was seen
 	warnAt  time.Time
 	postponed
 	ownership
@@ -163,6 +166,8 @@ func (f *forwarder) recordProblem(err error) {
 	if err == nil {
 		err = f.postponedBy
 	}
+	defer f.isDiverged.Store(errors.Is(err, errDiverged)) // after the problem, which the reader of this then quotes
+
 	if err == nil {
 		f.problem.Store(new(""))
 		f.warnAt = time.Time{}
@@ -252,8 +257,10 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 	}
 	f.inMemory = o.lease != 0
 
-	// An idle forwarder sends nothing to the hub. Marks that are out of date only make step 2 fail.
-	known := f.marks.revision != 0 && f.marks.key == o.key
+	// An idle forwarder sends nothing to the hub. Marks that are out of date only make step 2 fail. But it reads
+	// them once in each session, because a restored hub has ended the earlier one.
+	session, isLive := f.node.Ledger.Session()
+	known := f.marks.revision != 0 && f.marks.key == o.key && (!isLive || session == f.session)
 	inStep := f.marks.Batch == o.batch || f.removal != nil && f.marks.Batch == o.batch+1
 	if known && (inStep || !hasRows) && !o.needsRenewal() {
 		return true, nil
@@ -265,7 +272,7 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 	if f.marks, err = f.store.load(ctx, o.key); err != nil {
 		return false, err
 	}
-	if f.marks.revision == 0 {
+	if f.session = session; f.marks.revision == 0 {
 		return false, f.adopt(ctx, o)
 	}
 	if err := f.renewLease(ctx, o); err != nil || f.marks.Batch == o.batch {
@@ -275,7 +282,7 @@ func (f *forwarder) agree(ctx context.Context, o *owner, hasRows bool) (agrees b
 	if removed, err := f.removeMarked(ctx, *o); removed || err != nil {
 		return false, err
 	}
-	return false, f.repairIfDiverged(ctx, o)
+	return false, f.checkDivergence(ctx, o)
 }
 
 // abort stops the forwarder at once.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/distgear/distgear"
@@ -39,6 +40,9 @@ func (m *marks) rowsOf(batch int64) []rowID {
 	}
 	return nil
 }
+
+// allRows returns the marked rows of both batches.
+func (m *marks) allRows() [][2]int64 { return slices.Concat(m.Earlier, m.Rows) }
 
 func rowIDsOf(marked [][2]int64) (ids []rowID) {
 	for _, r := range marked {

@@ -54,17 +54,17 @@ func (t *table) locate(ctx context.Context) (located *table, exists bool, err er
 
 	type place struct {
 		schema, ownerSchema, role string
-		ascending, hasRowPolicy   bool
+		ascending                 bool
 	}
 	places, err := query(ctx, t, statement{
 		`SELECT c.relnamespace::regnamespace::text,
 			coalesce((SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass(?::text)), ''),
-			current_setting('role'), row_security_active(c.oid),
+			current_setting('role'),
 			EXISTS (SELECT 1 FROM pg_depend JOIN pg_sequence ON seqrelid = objid
 				WHERE refobjid = c.oid AND deptype = 'i' AND seqcache = 1 AND seqincrement > 0)
 		FROM pg_class AS c WHERE c.oid = to_regclass(?::text)`,
 		[]any{t.ownerName, t.name},
-	}, func(p *place) []any { return []any{&p.schema, &p.ownerSchema, &p.role, &p.hasRowPolicy, &p.ascending} })
+	}, func(p *place) []any { return []any{&p.schema, &p.ownerSchema, &p.role, &p.ascending} })
 	if err != nil || len(places) == 0 {
 		return t, false, err
 	}
@@ -72,8 +72,32 @@ func (t *table) locate(ctx context.Context) (located *table, exists bool, err er
 	// A missing owner is created beside the rows. In the first schema of the search_path, other roles might miss it.
 	p := places[0]
 	located = t.in(p.schema, cmp.Or(p.ownerSchema, p.schema))
-	located.role, located.ascending, located.hasRowPolicy = p.role, p.ascending, p.hasRowPolicy
+	located.role, located.ascending = p.role, p.ascending
 	return located, p.ownerSchema != "", nil
+}
+
+// checkRowPolicies returns an error if row-level security may hide rows from the forwarder, which would never
+// forward them.
+func (t *table) checkRowPolicies(ctx context.Context) error {
+	if t.dialect != PostgreSQL {
+		return nil
+	}
+
+	// A policy for all commands whose condition is true shows every row, unless a restrictive one applies too.
+	role, err := queryOne(ctx, t, statement{
+		`SELECT CASE WHEN row_security_active(c.oid) AND NOT (
+				SELECT coalesce(bool_or(polpermissive AND polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true') AND bool_and(polpermissive), false)
+				FROM pg_policy WHERE polrelid = c.oid
+					AND EXISTS (SELECT 1 FROM unnest(polroles) AS r WHERE CASE WHEN r = 0 THEN true ELSE pg_has_role(r, 'USAGE') END)
+			) THEN quote_ident(current_user) ELSE '' END
+		FROM (SELECT to_regclass(?::text)::oid) AS c (oid)`,
+		[]any{t.name},
+	}, column[string])
+	if err != nil || role == "" {
+		return err
+	}
+	return fmt.Errorf("%w: row-level security may hide rows from the forwarder: run CREATE POLICY forwarder ON %s TO %s USING (true), "+
+		"and let no restrictive policy apply to that role; or set NoForward, and forward with another role", distgear.ErrInvalid, t.name, role)
 }
 
 func (t *table) create(ctx context.Context) error {

@@ -25,6 +25,8 @@
 // Writing a row needs no hub. Rows wait while the hub or the database is unavailable, or the executor is full. A row that
 // the ledger refuses permanently stays in the table, is logged, and delays no other row: see [Outbox.Refused].
 //
+// After a restore of the hub or of the database, rows wait for an operator: see [Outbox.TakeOver].
+//
 // On PostgreSQL the forwarder sets its own isolation level and timeouts, and abandons a silent connection after 3 s.
 //
 // # Files
@@ -116,8 +118,9 @@ func Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 // The forwarder holds a connection only for a statement, and is fastest with two. Transactions need not come from
 // db: if they often wait for connections, give the outbox a pool of its own, so that the forwarder does not.
 //
-// Open returns [distgear.ErrInvalid] if the table belongs to another cluster, and for an SQLite database with
-// several connections that is in memory or has no busy_timeout, whose transactions the forwarder would make fail.
+// Open returns [distgear.ErrInvalid] if the table belongs to another cluster, if row-level security may hide rows
+// from the forwarder, and for an SQLite database with several connections that is in memory or has no busy_timeout,
+// whose transactions the forwarder would make fail.
 func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 	faults := c.faults()
 	if n == nil {
@@ -141,8 +144,8 @@ func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox
 		return o, nil
 	}
 
-	if t.hasRowPolicy {
-		node.Logger.Warn("row-level security applies to the table of an outbox: rows that it hides from this role are never forwarded", "table", t.name)
+	if err := t.checkRowPolicies(ctx); err != nil {
+		return nil, fmt.Errorf("opening outbox %s: %w", name, err)
 	}
 
 	o.forwarder = startForwarder(node, t, cmp.Or(c.Poll, defaultPoll))

@@ -3,8 +3,8 @@ package outbox
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -62,6 +62,10 @@ func (f *forwarder) adopt(ctx context.Context, o *owner) error {
 // A table stays with a hub's directory, so that neither a laptop nor a hub that has started without its disk takes
 // its rows. Call TakeOver where that directory is permanently gone: in development and in tests, after each Open. If
 // the former ledger is still in use, it gets no further rows, and those that it is just accepting may run twice.
+//
+// TakeOver also lets forwarding continue after a restore. If the hub was restored, the work that was forwarded since
+// its backup is lost. If the database was restored, the rows that wait may have been forwarded before, and their work
+// runs again unless its ID is still known. So first submit or delete what you must.
 func (o *Outbox) TakeOver(ctx context.Context) error {
 	f := &forwarder{node: o.node, table: o.table, store: newMarkStore(o.node)} // the running forwarder belongs to another goroutine
 	defer f.store.transactions.Close()
@@ -79,10 +83,21 @@ func (f *forwarder) takeOver(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if m, err := f.store.load(ctx, o.key); err != nil || m.revision != 0 {
+		if f.marks, err = f.store.load(ctx, o.key); err != nil {
 			return err
 		}
-		if err := f.claim(ctx, &o); err != nil {
+
+		switch {
+		case f.marks.revision == 0:
+			err = f.claim(ctx, &o)
+		case f.marks.Batch == o.batch, f.marks.rowsOf(o.batch+1) != nil: // forwarders continue by themselves
+			return nil
+		default:
+			if err = f.checkDivergence(ctx, &o); errors.Is(err, errDiverged) {
+				err = f.detachMarks(ctx, &o)
+			}
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -99,21 +114,34 @@ func (f *forwarder) claim(ctx context.Context, o *owner) error {
 	})
 }
 
-// repairIfDiverged is called when the marks do not follow from the owner o. Usually other forwarders have moved on
-// since o was read. Otherwise the database is a copy of another one, or one side was restored from a backup, and
-// the table gets marks of its own. So a copy never drops the marks that protect its original.
-func (f *forwarder) repairIfDiverged(ctx context.Context, o *owner) error {
-	current, err := f.table.probe(ctx)
+// errDiverged is the problem of a table whose rows wait for TakeOver.
+var errDiverged = errors.New("the table and the ledger disagree")
+
+// checkDivergence is called when the marks do not follow from the owner o. Usually other forwarders have moved on
+// since o was read. Otherwise the database is a copy of another one, or one side was restored from a backup. If work
+// is then lost or may run twice, it returns errDiverged.
+func (f *forwarder) checkDivergence(ctx context.Context, o *owner) error {
+	current, waiting, err := f.table.read(ctx, wholeTable, 1, rowIDsOf(f.marks.allRows()), nil)
 	if err != nil || current.key != o.key || current.batch != o.batch {
 		return err
 	}
 
-	if f.marks.Batch < o.batch {
-		f.log.Error("the ledger is behind its outbox, as after a restore: the work that was forwarded since the backup is lost", "batches", o.batch-f.marks.Batch)
-	} else {
-		f.log.Warn("an outbox is behind its ledger, as after a restore or in a copy of the database: work that was waiting then may be submitted again")
+	// The marks may still name all rows that the ledger has accepted since the owner's last batch.
+	isExact := f.marks.rowsOf(o.batch+1) != nil
+	switch {
+	case f.marks.Batch < o.batch:
+		return fmt.Errorf("%w: the ledger lacks the last %d batches of rows, as after a restore of the hub: submit their work again if it is needed; then call Outbox.TakeOver, or %s",
+			errDiverged, o.batch-f.marks.Batch, f.table.handOverAdvice())
+	case !isExact && len(waiting) > 0:
+		return fmt.Errorf("%w: the ledger may have accepted the waiting rows before, as after a restore or in a copy of the database: delete the rows whose work has run; then call Outbox.TakeOver, or %s",
+			errDiverged, f.table.handOverAdvice())
 	}
-	marked := rowIDsOf(slices.Concat(f.marks.Earlier, f.marks.Rows))
+	return f.detachMarks(ctx, o)
+}
+
+// detachMarks gives the table marks of its own. So a copy never drops the marks that protect its original.
+func (f *forwarder) detachMarks(ctx context.Context, o *owner) error {
+	marked := rowIDsOf(f.marks.allRows())
 	return f.propose(ctx, o, func(key string) error { return f.table.rekey(ctx, o, key, marked) })
 }
 

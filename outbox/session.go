@@ -59,8 +59,8 @@ func (t *table) settings(access string) string {
 			set_config('lock_timeout', '0', true), set_config('bytea_output', 'hex', true), set_config('jit', 'off', true),
 			set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true), set_config('enable_indexscan', 'on', true),
 			CASE WHEN current_setting('transaction_timeout', true) <> '0' THEN set_config('transaction_timeout', '0', true) END,
-			CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'local', true) END%s;
-		`, access, limit, role)
+			%s%s;
+		`, access, limit, requireSync, role)
 }
 
 // detach returns the result of f, or returns when ctx ends. Some drivers ignore the context while they wait for a

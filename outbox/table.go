@@ -37,10 +37,9 @@ type table struct {
 	insert          string // expanded
 
 	// The remaining fields concern PostgreSQL.
-	role         string        // the setting of that name when the table was opened; empty: not known yet
-	ascending    bool          // a number that is drawn later is higher, until the sequence restarts
-	hasRowPolicy bool          // row-level security applies to the role
-	patience     time.Duration // after which a statement is abandoned
+	role      string        // the setting of that name when the table was opened; empty: not known yet
+	ascending bool          // a number that is drawn later is higher, until the sequence restarts
+	patience  time.Duration // after which a statement is abandoned
 }
 
 // owner is the only row of the second table. It says which ledger the rows go to.
@@ -97,8 +96,15 @@ func (t *table) named(name, ownerName string) *table {
 	other := *t
 	other.name, other.ownerName = name, ownerName
 	other.insert = other.expand(`INSERT INTO {rows} (level, written, nonce, executor, name, id, work) VALUES ({level}, {now}, ?, ?, ?, ?, ?)`)
+	if t.dialect == PostgreSQL {
+		other.insert += ` RETURNING ` + requireSync
+	}
 	return &other
 }
+
+// requireSync is an expression that makes a transaction of PostgreSQL wait for the disk when it commits. Otherwise
+// the forwarder could see a row that a crash of the database then takes back.
+const requireSync = `CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'local', true) END`
 
 // in returns a table like t whose two tables are in other schemas. Those are quoted where SQL requires it.
 func (t *table) in(schema, ownerSchema string) *table {

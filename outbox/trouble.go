@@ -71,9 +71,15 @@ func (f *forwarder) findTrouble(ctx context.Context, own *table) txwork.Trouble 
 
 	oldest, refused, err := own.glance(ctx)
 	t := txwork.Trouble{Node: f.node.Name, Table: own.name, Refused: refused}
+	if err == nil {
+		err = own.checkRowPolicies(ctx) // a migration may have added one since Open
+	}
+
 	switch problem := *f.problem.Load(); {
 	case err != nil:
 		t.Stuck = fmt.Sprintf("its table cannot be read: %.500s", err)
+	case f.isDiverged.Load():
+		t.Stuck = fmt.Sprintf("%.500s", problem)
 	case oldest >= stuckAfter && problem != "":
 		t.Stuck = fmt.Sprintf("a row has waited for %v: %.500s", oldest.Round(time.Second), problem)
 	case oldest >= stuckAfter:

@@ -17,6 +17,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/outbox"
@@ -244,8 +245,60 @@ func TestOutbox_LedgerIsRestored(t *testing.T) {
 
 		d.exec(t, "UPDATE distgear_outbox_owner SET batch = batch + 5") // the ledger has forgotten those batches
 		s.submit(t, d, box, n, "after")
+		awaitHeld(t, box, n, "lacks the last 5 batches", 1)
+		s.wantOnce(t, n, "before")
+
+		check(t, box.TakeOver(t.Context()))
 		awaitEmpty(t, box)
 		s.wantOnce(t, n, "before", "after")
+	})
+}
+
+// awaitHeld waits until the forwarder and doctor report a problem, while so many rows wait.
+func awaitHeld(t *testing.T, box *outbox.Outbox, n *distgear.Node, problem string, waiting int) {
+	t.Helper()
+	awaitStatus(t, box, "the rows wait", func(s outbox.Status) bool { return strings.Contains(s.Problem, problem) && s.Waiting == waiting })
+	awaitFinding(t, n, problem)
+}
+
+func awaitFinding(t *testing.T, n *distgear.Node, text string) {
+	t.Helper()
+	testkit.Eventually(t, "doctor reports it", func() bool {
+		h, err := shared.Doctor(t.Context(), n)
+		return err == nil && slices.ContainsFunc(h.Findings, func(f shared.Finding) bool { return strings.Contains(f.What, text) })
+	})
+}
+
+func TestOutbox_DatabaseIsRestored(t *testing.T) {
+	eachDriver(t, func(t *testing.T, d *database) {
+		s := newShop()
+		n := s.join(t, onDisk(t))
+		producer := open(t, onlyWrites, n, d.db)
+		check(t, producer.TakeOver(t.Context()))
+		id := s.submit(t, d, producer, n, "in the backup")
+		d.exec(t, "CREATE TABLE backup AS SELECT * FROM distgear_outbox")
+
+		// After further batches, the ledger has no marks of that row.
+		first := open(t, outbox.Config{}, n, d.db)
+		s.awaitForgotten(t, n, "in the backup", id)
+		for _, order := range []string{"a", "b", "c"} {
+			s.submit(t, d, first, n, order)
+			awaitEmpty(t, first)
+		}
+		check(t, first.Close(t.Context()))
+
+		d.exec(t, "UPDATE distgear_outbox_owner SET batch = 0")
+		d.exec(t, "INSERT INTO distgear_outbox (level, written, nonce, executor, name, id, work) SELECT level, written, nonce, executor, name, id, work FROM backup")
+
+		box := open(t, outbox.Config{}, n, d.db)
+		awaitHeld(t, box, n, "may have accepted the waiting rows", 1)
+		d.exec(t, "DELETE FROM distgear_outbox")
+
+		// Without waiting rows, nothing can run twice.
+		awaitStatus(t, box, "the problem is over", func(s outbox.Status) bool { return s.Problem == "" })
+		s.submit(t, d, box, n, "after")
+		awaitEmpty(t, box)
+		s.wantOnce(t, n, "in the backup", "a", "b", "c", "after")
 	})
 }
 
@@ -438,7 +491,7 @@ func TestOutbox_LedgerInMemoryIsLost(t *testing.T) {
 				s.submit(t, d, box, first, "ended")
 				s.await(t, "ended")
 				awaitStatus(t, box, "two rows are kept", func(s outbox.Status) bool { return s.Accepted == 2 && s.Waiting == 0 })
-				check(t, first.Leave(ctx))
+				check(t, nodeapi.IgnoreDropped(first.Leave(ctx))) // the rows keep that work
 
 				d.exec(t, "UPDATE distgear_outbox SET written = written - 2 * 3600000")
 				if cfg.Serve != "" { // only a process that is alone knows that its ledger ends with it

@@ -11,6 +11,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/outbox"
 )
@@ -177,6 +178,48 @@ func TestSession_RolesAndGrants(t *testing.T) {
 		d.exec(t, "GRANT UPDATE, DELETE ON distgear_outbox TO "+role+"; GRANT INSERT, UPDATE ON distgear_outbox_owner TO "+role)
 		awaitEmpty(t, admin)
 		s.wantOnce(t, n, "first")
+	})
+}
+
+func TestSession_AsynchronousCommit(t *testing.T) {
+	eachPostgres(t, func(t *testing.T, d *database) {
+		s := newShop()
+		n := s.join(t, onDisk(t))
+		hasty := d.with(t, "synchronous_commit", "off")
+		hasty.db.SetMaxOpenConns(1)
+		box := open(t, onlyWrites, n, hasty.db)
+
+		d.exec(t, `CREATE TABLE seen (setting TEXT);
+			CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO seen SELECT current_setting('synchronous_commit'); RETURN NULL; END $$;
+			CREATE CONSTRAINT TRIGGER see AFTER INSERT ON distgear_outbox INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION see()`)
+		s.submit(t, hasty, box, n, "desk")
+		if atCommit, after := d.value(t, "SELECT setting FROM seen"), hasty.value(t, "SHOW synchronous_commit"); atCommit != "local" || after != "off" {
+			t.Errorf("synchronous_commit is %q at the commit, and %q after it", atCommit, after)
+		}
+	})
+}
+
+func TestSession_RowLevelSecurity(t *testing.T) {
+	eachPostgres(t, func(t *testing.T, d *database) {
+		s := newShop()
+		n := s.join(t, onDisk(t))
+		admin, role := open(t, onlyWrites, n, d.db), d.newRole(t)
+		d.exec(t, "GRANT ALL ON distgear_outbox, distgear_outbox_owner TO "+role+`; ALTER TABLE distgear_outbox ENABLE ROW LEVEL SECURITY;
+			CREATE POLICY tenants ON distgear_outbox USING (name = 'mine') WITH CHECK (true)`)
+		limited := d.with(t, "user", role)
+		s.submit(t, limited, open(t, onlyWrites, n, limited.db), n, "hidden")
+
+		advice := "CREATE POLICY forwarder ON public.distgear_outbox TO " + role + " USING (true)"
+		if _, err := outbox.Open(t.Context(), n, limited.db); !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), advice) {
+			t.Fatalf("opening an outbox with hidden rows: %v", err)
+		}
+		d.exec(t, advice)
+		open(t, outbox.Config{}, n, limited.db)
+		awaitEmpty(t, admin)
+		s.wantOnce(t, n, "hidden")
+
+		d.exec(t, "CREATE POLICY later ON distgear_outbox AS RESTRICTIVE USING (name = 'mine')")
+		awaitFinding(t, n, "row-level security")
 	})
 }
 
@@ -378,7 +421,7 @@ func TestSession_RepeatedNumbers(t *testing.T) {
 			s.submit(t, d, box, n, order)
 		}
 		check(t, box.Retry(ctx, 2))
-		check(t, n.Leave(ctx))
+		check(t, nodeapi.IgnoreDropped(n.Leave(ctx)))
 		d.exec(t, "UPDATE distgear_outbox_owner SET lease = 1")
 
 		n = s.join(t, onDisk(t))
