@@ -93,6 +93,20 @@ func TestMap_KeepTTL(t *testing.T) {
 	})
 }
 
+func TestMap_KeepTTLInJSON(t *testing.T) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
+		m := shared.NewMap[string, int](nodes[0], "sessions")
+		for _, step := range []struct {
+			ttl  string
+			want time.Duration
+		}{{``, 0}, {`, "ttl": "1h"`, time.Hour}, {``, time.Hour}, {`, "ttl": null`, time.Hour}, {`, "ttl": "never"`, 0}} {
+			_, err := shared.CommitJSON(t.Context(), nodes[0], []byte(`{"then": [{"do": "store", "map": "sessions", "key": "k", "value": 1`+step.ttl+`}]}`))
+			noError(t, err)
+			wantTTL(t, m, "k", step.want, "a store with `"+step.ttl+"`")
+		}
+	})
+}
+
 func wantTTL(t *testing.T, m *shared.Map[string, int], key string, want time.Duration, after string) {
 	t.Helper()
 	left, ok, err := m.TTL(t.Context(), key)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -33,6 +34,10 @@ func (q *Queue[T]) TryClaim(ctx context.Context) (*Claim[T], bool, error) {
 }
 
 func (q *Queue[T]) claim(ctx context.Context, wait bool) (*Claim[T], error) {
+	if err := q.impl.Core.Node.RefuseRepeat(ctx, "Queue.Claim", nodeapi.UseAction); err != nil {
+		return nil, err
+	}
+
 	v, c, err := q.impl.Claim(ctx, wait)
 	if c == nil {
 		return nil, err

@@ -2,6 +2,7 @@ package shared_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -221,6 +222,36 @@ func TestQueue_KeepsWhatDoesNotDecodeAtMinLevel(t *testing.T) {
 		if got, err := fits.Drain(ctx); err != nil || !slices.Equal(got, []string{"b", "a"}) {
 			t.Error(got, err)
 		}
+	})
+}
+
+// A script receives an item before it removes it.
+func TestQueue_TakeInJSON(t *testing.T) {
+	placementsInBubble(t, func(t *testing.T, nodes []*distgear.Node) {
+		ctx, q := t.Context(), shared.NewQueue[int](nodes[0], "q", 0)
+		putAll(t, q, 1, 2, 3)
+
+		var seen struct{ Read []struct{ Digest string } }
+		response, err := shared.CommitJSON(ctx, nodes[1], []byte(`{"read": [{"queue": "q"}]}`))
+		must(t, errors.Join(err, json.Unmarshal(response, &seen)))
+
+		const take = `{"do": "take", "queue": "q"}`
+		ifSeen := `"if": [{"queue": "q", "digest": "` + seen.Read[0].Digest + `"}], `
+		for _, step := range []struct {
+			transaction string
+			want        error
+		}{
+			{`{"then": [` + take + `]}`, shared.ErrInvalid},
+			{`{` + ifSeen + `"then": [` + take + `, ` + take + `]}`, shared.ErrInvalid},
+			{`{` + ifSeen + `"then": [` + take + `]}`, nil},
+			{`{` + ifSeen + `"then": [` + take + `]}`, shared.ErrConflict},
+			{`{"then": [{"do": "take", "queue": "q", "unread": true}]}`, nil},
+		} {
+			if _, err := shared.CommitJSON(ctx, nodes[1], []byte(step.transaction)); !errors.Is(err, step.want) {
+				t.Errorf("%s: %v, want %v", step.transaction, err, step.want)
+			}
+		}
+		wantDrained(t, q, 3)
 	})
 }
 

@@ -63,7 +63,7 @@ func CommitJSON(ctx context.Context, n *distgear.Node, transaction []byte) (json
 			steps, places[&st.named] = append(steps, &st.named), place
 		}
 	}
-	if err := cmp.Or(checkStepCounts(steps), errors.Join(faults...)); err != nil {
+	if err := cmp.Or(checkStepCounts(steps), errors.Join(faults...), checkTakes(doc.If, doc.Then)); err != nil {
 		return nil, err
 	}
 
@@ -74,6 +74,30 @@ func CommitJSON(ctx context.Context, n *distgear.Node, transaction []byte) (json
 		return nil, err
 	}
 	return json.Marshal(map[string][]jsonResult{"read": convert(doc.Read, (*jsonStep).result), "then": convert(doc.Then, (*jsonStep).result)})
+}
+
+// checkTakes refuses the take of an item that the caller has not received yet, because the item would be lost with
+// the response. A caller shows that it has the first item by a condition on its digest.
+func checkTakes(conditions, changes []jsonStep) error {
+	received := map[string]bool{}
+	for i := range conditions {
+		if st := &conditions[i].named; st.Verb == proto.IfQueueItem {
+			received[st.Name] = true
+		}
+	}
+
+	for i := range changes {
+		st := &changes[i]
+		if st.named.Verb != proto.VerbQueueTake {
+			continue
+		}
+		if !received[st.named.Name] && !orZero(st.Unread) {
+			return &StepError{fmt.Sprintf("then[%d]", i), fmt.Errorf(`%w: the item would be lost with the response: read it first, and add "if": [{"queue": %q, "digest": …}] `+
+				`with the digest of that read; or accept the loss with "unread": true`, ErrInvalid, st.named.Name)}
+		}
+		delete(received, st.named.Name)
+	}
+	return nil
 }
 
 func checkStepCounts(steps []*objects.NamedStep) error {

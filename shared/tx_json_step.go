@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/node/match"
 	"github.com/distgear/distgear/internal/node/objects"
@@ -31,6 +32,7 @@ type jsonStep struct {
 	Key      json.RawMessage `json:"key"`
 	Verbatim *bool           `json:"verbatim"`
 	Value    json.RawMessage `json:"value"`
+	Unread   *bool           `json:"unread"`
 	Base64   *bool           `json:"base64"`
 	Revision *uint64         `json:"revision"`
 	TTL      json.RawMessage `json:"ttl"`
@@ -69,7 +71,7 @@ var stepForms = []stepForm{
 	{"then", "add", proto.VerbCounterAdd, "value", ""},
 	{"then", "set", proto.VerbCounterStore, "value", ""},
 	{"then", "put", proto.VerbQueuePut, "value", "capacity"},
-	{"then", "take", proto.VerbQueueTake, "", "base64"},
+	{"then", "take", proto.VerbQueueTake, "", "base64 unread"},
 	{"then", "write", proto.VerbSpaceWrite, "value", "ttl"},
 	{"then", "remove", proto.VerbSpaceRemove, "id revision", ""},
 	{"then", "replace", proto.VerbSpaceReplace, "id revision value", ""},
@@ -191,9 +193,15 @@ func (st *jsonStep) checkName(list string) error {
 	return nil
 }
 
-// compileTTL reads a duration such as "5m", or a number of seconds.
+// compileTTL reads a duration such as "5m", a number of seconds, or "never".
 func (st *jsonStep) compileTTL() error {
-	if st.TTL == nil || string(st.TTL) == "null" {
+	switch string(st.TTL) {
+	case "", "null":
+		if st.named.Verb == proto.VerbMapStore {
+			st.named.TTL = machine.KeepTTL
+		}
+		return nil
+	case `"never"`:
 		return nil
 	}
 
@@ -202,7 +210,7 @@ func (st *jsonStep) compileTTL() error {
 	case err != nil:
 		return fmt.Errorf("ttl: %w", err)
 	case d <= 0:
-		return fmt.Errorf("ttl is %s, and must be positive; leave it out for an entry that never expires", st.TTL)
+		return fmt.Errorf(`ttl is %s, and must be positive; write "never" for an entry that never expires`, st.TTL)
 	}
 	st.named.TTL = int64((d-1)/time.Millisecond) + 1 // rounded up
 	return nil

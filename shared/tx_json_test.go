@@ -90,7 +90,7 @@ func TestCommitJSON_ChangesAllOrNothing(t *testing.T) {
 		seen := s.commit(readAll, before)
 
 		const changes = `{"do": "store", "map": "accounts", "key": "ann", "value": 9007199254740993}, {"do": "add", "counter": "n", "value": -2},
-			{"do": "take", "queue": "orders"}, {"do": "put", "queue": "orders", "value": {"items": ["a"]}}, {"do": "put", "queue": "orders", "value": {}},
+			{"do": "take", "queue": "orders", "unread": true}, {"do": "put", "queue": "orders", "value": {"items": ["a"]}}, {"do": "put", "queue": "orders", "value": {}},
 			{"do": "write", "space": "s", "value": {"frame": 7}}, {"do": "delete", "map": "accounts", "key": "bob"}`
 		for condition, text := range map[string]string{
 			`{"map": "accounts", "key": "ann", "revision": 0}`:                 `key "ann" of map "accounts" is not at revision 0`,
@@ -102,7 +102,7 @@ func TestCommitJSON_ChangesAllOrNothing(t *testing.T) {
 			s.refused(`{"if": [{"counter": "n", "value": 0}, `+condition+`], "then": [`+changes+`]}`, shared.ErrConflict, "if[1]", text)
 		}
 		s.refused(`{"then": [`+changes+`, {"do": "put", "queue": "orders", "value": {}}]}`, shared.ErrConflict, "then[7]", "is full")
-		s.refused(`{"then": [`+changes+`, {"do": "take", "queue": "orders"}]}`, shared.ErrConflict, "then[7]", "no item")
+		s.refused(`{"then": [`+changes+`, {"do": "take", "queue": "orders", "unread": true}]}`, shared.ErrConflict, "then[7]", "no item")
 		s.refused(`{"then": [`+changes+`, {"do": "remove", "space": "s", "id": 9, "revision": 0}]}`, shared.ErrConflict, "then[7]", "entry 9")
 		s.commit(readAll, before)
 
