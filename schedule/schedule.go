@@ -56,7 +56,7 @@ import (
 var ErrNoSchedule = durable.ErrNoSchedule
 
 // Missed is the policy for due times at which the event could not be raised, because no hub was
-// running, no node could compute the times, or no node handled the event.
+// running, no node could compute the times, no node handled the event, or the schedule was undeclared.
 type Missed string
 
 // The policies for missed times. CatchUp is the default.
@@ -76,9 +76,10 @@ const (
 // times is kept. So is a time that waits for an earlier run, unless the new policy is [Skip].
 //
 // A schedule stays until it is removed. If the nodes that handle e have created it as they started, and
-// their successors do not, it is reported as [Info.Undeclared], in the log and by distgear doctor. A
-// call counts as part of the start within ten seconds of Join, unless ctx is that of a handler, an
-// action, a task or an HTTP request. Any other call makes the schedule one that is never reported.
+// their successors do not, it starts nothing until it is created again or resumed. It is then
+// [Info.Undeclared], and fails distgear doctor. A call counts as part of the start within ten seconds
+// of Join, unless ctx is that of a handler, an action, a task or an HTTP request. Any other call makes
+// the schedule one that needs no declaration.
 //
 // The timetable, when, is one of:
 //
@@ -120,8 +121,8 @@ func Pause(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(nodeapi.Of(n)).PauseSchedule(ctx, name, true)
 }
 
-// Resume ends the pause of a schedule, without catching up on the skipped times. It returns
-// [ErrNoSchedule] if there is none of that name.
+// Resume ends the pause of a schedule, without catching up on the skipped times. It also keeps a
+// schedule that is [Info.Undeclared]. It returns [ErrNoSchedule] if there is none of that name.
 func Resume(ctx context.Context, n *distgear.Node, name string) error {
 	return durable.ClientOf(nodeapi.Of(n)).PauseSchedule(ctx, name, false)
 }

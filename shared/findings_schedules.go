@@ -3,6 +3,7 @@ package shared
 import (
 	"fmt"
 
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -30,7 +31,11 @@ func (h *Health) checkUndeclaredSchedules(e *tasks.ExecutorInfo) {
 		if e.Name != durableEvents {
 			name = e.Name + "/" + name
 		}
-		h.addFinding("undeclared", fmt.Sprintf("schedule %q still runs, although no running program declares it any more", name),
-			"if a release has renamed or dropped it: `distgear schedules remove "+name+"`; else declare it at each start, or once from a node that does not run it")
+		state := "starts nothing, because"
+		if h.Ledger.Level != 0 && h.Ledger.Level < int(proto.LevelStrict) {
+			state = "still runs, although"
+		}
+		h.addFinding("undeclared", fmt.Sprintf("schedule %q %s no running program declares it any more", name, state),
+			"if a release has renamed or dropped it: `distgear schedules remove "+name+"`; else declare it at each start, or keep it with `distgear schedules resume "+name+"`")
 	}
 }

@@ -3,7 +3,6 @@ package ledger
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,8 +68,6 @@ type Executor struct {
 	obj    atomic.Pointer[Object] // replaced when the executor is destroyed
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-
-	undeclared sync.Map // the schedules of which warnIfUndeclared has warned
 
 	// Guarded by the owner's mutex.
 	session  machine.Session // in which the executor is open; 0: none
@@ -224,7 +221,6 @@ func (s *executorSink) Event(o *proto.Output) {
 func (e *Executor) handleEvent(o *proto.Output) {
 	switch {
 	case o.Code == machine.Message:
-		e.warnIfUndeclared(o)
 		if err := e.cfg.Message(o); err != nil {
 			e.cfg.Logger.Warn("dropped a malformed message from the ledger; does the hub have another version?", "executor", e.cfg.Name, "err", err)
 		}

@@ -26,6 +26,7 @@ func (x *Executor) setSchedule(c *Call) {
 	switch err = x.queue.PutSchedule(&x.out, *taskqueue.WithVal(&s, string(s.Val))); {
 	case err != nil:
 	case c.Checks && c.Op.A == proto.ScheduleDeclared:
+		x.queue.SkipRenamedTimes(&x.out, s.Name, func(a, b string) bool { return a == b })
 		x.queue.DeclareSchedule(s.Name, c.By)
 	default:
 		x.queue.ForgetDeclarations(s.Name)

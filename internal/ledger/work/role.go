@@ -34,6 +34,7 @@ func (x *Executor) useRules(c *Call) {
 	x.tasksAsRuns = c.Checks && role == roleTasks
 	x.queue.SetKeyOrder(x.tasksAsRuns)
 	x.queue.SetIDRules(idRules(c, role))
+	x.queue.SetHoldingUndeclared(c.Strict)
 	x.queue.SetStartWindow(c.Checks && role == roleRuns)
 	x.queue.SetLeasingWhileOverdue(c.Checks && role == roleRuns)
 	x.waitForOutboxes(c, c.Checks && role != roleTickets) // the lease of a ticket is not sent

@@ -15,7 +15,9 @@ import (
 //   - Such a schedule is undeclared when it has had workers but no declarer for undeclaredAfter. So it is not while an
 //     old release still runs, or while nothing runs.
 //
-// The machine only reports that. Ending the schedule could stop work that is wanted.
+// Operators are told only then. But the schedule holds its times as soon as it has no declarer, or a time within that
+// delay would run under both names. The held times count as missed if the schedule is declared again, so a worker
+// that is still starting loses none.
 
 // DeclarationWindow is how long after its start the schedules that a node sets count as declared, in ms.
 const DeclarationWindow = 10_000
@@ -46,9 +48,17 @@ func (d *declaration) setSessions(all []machine.Session) {
 	d.declarers = string(b)
 }
 
+// SetHoldingUndeclared says whether schedules without a declarer hold the times that follow. It is not part of the state.
+func (m *Machine[V]) SetHoldingUndeclared(on bool) { m.holdsUndeclared = on }
+
+// awaitsDeclarer reports whether a schedule holds its times because no session declares it.
+func (m *Machine[V]) awaitsDeclarer(s *Schedule[V]) bool { return m.holdsUndeclared && s.orphaned != 0 }
+
 // DeclareSchedule records that a session declares a schedule, if there is one of that name.
 func (m *Machine[V]) DeclareSchedule(name string, by machine.Session) {
 	if s := m.schedules[name]; s != nil {
+		m.releaseUndeclared(s)
+
 		// An operator's tool may take over a schedule that was left behind. It is a program's again if all workers declare it.
 		s.ofProgram = s.ofProgram && s.orphaned == 0
 		s.setSessions(append(s.sessions(), by))
@@ -56,9 +66,38 @@ func (m *Machine[V]) DeclareSchedule(name string, by machine.Session) {
 	}
 }
 
+// releaseUndeclared makes the held time of a schedule due that is about to be wanted again.
+func (m *Machine[V]) releaseUndeclared(s *Schedule[V]) {
+	if s.Held && m.awaitsDeclarer(s) {
+		s.Held, m.scheduleTime = false, earlier(m.scheduleTime, s.Next)
+	}
+}
+
+// SkipRenamedTimes is called before DeclareSchedule. When a release that has renamed a schedule is rolled back, the
+// times that the old name has held have run under the new one. isSame compares two inputs.
+func (m *Machine[V]) SkipRenamedTimes(out *Out[V], name string, isSame func(a, b V) bool) {
+	s := m.schedules[name]
+	if s == nil || !s.Held || !m.awaitsDeclarer(s) {
+		return
+	}
+
+	var ran int64
+	for _, other := range m.schedules {
+		if other != s && other.Spec.Kind == s.Spec.Kind && other.Timetable == s.Timetable && isSame(other.Val, s.Val) {
+			ran = max(ran, other.Last)
+		}
+	}
+	if ran >= s.Next {
+		s.Held, s.Last, s.Next, s.AskedAfter = false, ran, 0, ran
+		m.askNextTime(out, s, 0)
+		m.updateScheduleTime()
+	}
+}
+
 // ForgetDeclarations records that a schedule was set at run time, and so is meant to stay.
 func (m *Machine[V]) ForgetDeclarations(name string) {
 	if s := m.schedules[name]; s != nil {
+		m.releaseUndeclared(s)
 		s.declaration = declaration{}
 	}
 }

@@ -31,8 +31,8 @@ type Schedule[V any] struct {
 
 	Paused bool // no task is submitted for times that come while the schedule is paused
 
-	// Held says that Next has come while no worker could run the task. The time stays due until one can,
-	// and then counts as missed. Tasks that were submitted meanwhile would all begin at once.
+	// Held says that Next has come while no worker could run the task, or no session declared the schedule. The
+	// time stays due until that changes, and then counts as missed. Tasks that were submitted meanwhile would all begin at once.
 	Held bool
 
 	ScheduleExtension
@@ -141,6 +141,9 @@ func (m *Machine[V]) SetSchedulePaused(out *Out[V], name string, paused bool) er
 	if s == nil {
 		return ErrNoSchedule
 	}
+	if !paused && m.awaitsDeclarer(s) { // the operator wants it to stay
+		m.ForgetDeclarations(name)
+	}
 	if s.Paused == paused {
 		return nil
 	}
@@ -244,7 +247,7 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		if s.Paused || s.Next == 0 || s.Next > m.now || s.waitsInLine() {
 			continue
 		}
-		if s.Held = m.keepsAll && !m.dispatch.hasWorkerFor(&s.Spec); s.Held {
+		if s.Held = m.keepsAll && !m.dispatch.hasWorkerFor(&s.Spec) || m.awaitsDeclarer(s); s.Held {
 			continue
 		}
 

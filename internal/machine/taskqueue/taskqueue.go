@@ -149,13 +149,14 @@ type Machine[V any] struct {
 	waiting  waitingLine[V]
 	quiet    map[machine.Session][]uint64 // by quiet worker: the tasks that were taken from it
 
-	timers         heap[taskTimer]
-	retained       taskList[V] // ended tasks that are kept for Limits.Retain
-	retainedBySpec taskList[V] // ended tasks that are kept for a time of their own
-	keepsAll       bool        // see KeepAll
-	keeper         Keeper[V]   // nil: there is no archive
-	endedBytes     int         // the Keeper's Weight of the ended tasks
-	scratch        []byte      // of AppendEnded
+	timers          heap[taskTimer]
+	retained        taskList[V] // ended tasks that are kept for Limits.Retain
+	retainedBySpec  taskList[V] // ended tasks that are kept for a time of their own
+	holdsUndeclared bool        // see SetHoldingUndeclared
+	keepsAll        bool        // see KeepAll
+	keeper          Keeper[V]   // nil: there is no archive
+	endedBytes      int         // the Keeper's Weight of the ended tasks
+	scratch         []byte      // of AppendEnded
 
 	batches        map[string]*batch[V]
 	endedBatches   []endedBatch // the one that ended first is first

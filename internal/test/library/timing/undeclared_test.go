@@ -2,9 +2,8 @@ package timing_test
 
 import (
 	"context"
-	"log/slog"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,32 +26,32 @@ type deployment struct {
 	bill *event
 	mail *distgear.Action[string, string]
 
-	mu  sync.Mutex
-	log strings.Builder
+	timetable string
+	runs      atomic.Int64 // and tasks
 }
 
 func deploy(t *testing.T, body func(t *testing.T, d *deployment)) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		body(t, &deployment{
-			Network: network, t: t, hub: network.StartHub("hub", 3*time.Second),
-			bill: &event{Name: "bill", Durable: true, On: func(context.Context, *distgear.Run, string) (string, error) { return "", nil }},
-			mail: &distgear.Action[string, string]{Name: "mail", Do: func(context.Context, string) (string, error) { return "", nil }},
-		})
+		d := &deployment{Network: network, t: t, hub: network.StartHub("hub", 3*time.Second), timetable: "@every 5s"}
+		d.bill = &event{Name: "bill", Durable: true, On: func(context.Context, *distgear.Run, string) (string, error) { d.runs.Add(1); return "", nil }}
+		d.mail = &distgear.Action[string, string]{Name: "mail", Do: func(context.Context, string) (string, error) { d.runs.Add(1); return "", nil }}
+		body(t, d)
 	})
 }
 
-func (d *deployment) Write(line []byte) (int, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.log.Write(line)
+// wantTimes waits until a time after the test's first midnight, and checks how many due times have run by then.
+func (d *deployment) wantTimes(at time.Duration, want int64, when string) {
+	d.t.Helper()
+	testkit.Elapse(time.Until(time.Now().Truncate(24 * time.Hour).Add(at)))
+	must.Equal(d.t, "the runs and tasks "+when, d.runs.Load(), 2*want)
 }
 
 // start starts a node that declares its schedules under a name, and gives it time.
 func (d *deployment) start(node cluster.NodeName, name string, handlers ...distgear.Handler) *distgear.Node {
-	n := d.Join(distgear.Config{Name: node, Hub: d.hub.HubURL(), Handlers: append(handlers, d.bill), Logger: slog.New(slog.NewTextHandler(d, nil))})
+	n := d.Join(distgear.Config{Name: node, Hub: d.hub.HubURL(), Handlers: append(handlers, d.bill)})
 	ex := executor.Config{Durable: true}.New(n, "post")
-	must.OK(d.t, schedule.EveryWith(d.t.Context(), n, name, "@every 5s", d.bill, "", schedule.Config{}))
-	must.OK(d.t, executor.Every(d.t.Context(), ex, executor.ScheduleID(name), "@every 5s", d.mail, ""))
+	must.OK(d.t, schedule.EveryWith(d.t.Context(), n, name, d.timetable, d.bill, "", schedule.Config{}))
+	must.OK(d.t, executor.Every(d.t.Context(), ex, executor.ScheduleID(name), d.timetable, d.mail, ""))
 	go func() { _ = ex.Work(d.t.Context(), 1, d.mail) }() // until the node leaves
 	testkit.Elapse(time.Second)
 	return n
@@ -90,15 +89,56 @@ func TestARenamedScheduleIsReported(t *testing.T) {
 
 		must.OK(t, old.Leave(t.Context()))
 		d.wantUndeclared("after the deploy", "nightly", "post/nightly")
-		d.mu.Lock()
-		log := d.log.String()
-		d.mu.Unlock()
-		if strings.Count(log, "schedule=nightly") != 1 || strings.Count(log, "schedule=post/nightly") != 1 {
-			t.Errorf("the log is:\n%s", log)
-		}
 
 		d.start("back", "nightly")
 		d.wantUndeclared("after a rollback")
+	})
+}
+
+func TestARenamedScheduleStops(t *testing.T) {
+	deploy(t, func(t *testing.T, d *deployment) {
+		d.timetable = "* * * * *"
+		old := d.start("old", "nightly")
+		d.wantTimes(115*time.Second, 1, "before the deploy")
+
+		renamed := d.start("new", "invoices")
+		must.OK(t, old.Leave(t.Context()))
+		d.wantTimes(125*time.Second, 2, "just after the deploy")
+		d.wantTimes(185*time.Second, 3, "a minute later")
+
+		back := d.start("back", "nightly")
+		must.OK(t, renamed.Leave(t.Context()))
+		d.wantTimes(200*time.Second, 3, "after a rollback")
+		d.wantTimes(245*time.Second, 4, "a minute after the rollback")
+
+		// An operator keeps the other name too. It makes up for the time that it has held.
+		must.OK(t, schedule.Resume(t.Context(), back, "invoices"))
+		must.OK(t, executor.Config{Durable: true}.New(back, "post").ResumeSchedule(t.Context(), "invoices"))
+		d.wantTimes(250*time.Second, 5, "after it is resumed")
+		d.wantUndeclared("after it is resumed")
+		d.wantTimes(305*time.Second, 7, "with both names")
+	})
+}
+
+func TestADeployKeepsDeclaredTimes(t *testing.T) {
+	deploy(t, func(t *testing.T, d *deployment) {
+		d.timetable = "* * * * *"
+		first := d.start("first", "nightly")
+		d.wantTimes(59*time.Second, 0, "at first")
+		second := d.start("second", "nightly")
+		must.OK(t, first.Leave(t.Context()))
+		d.wantTimes(115*time.Second, 1, "after a rolling deploy")
+
+		// The time comes after the next node has begun to work, and before it declares its schedules.
+		must.OK(t, second.Leave(t.Context()))
+		third := d.JoinHub(d.hub, "third", d.bill)
+		ex := executor.Config{Durable: true}.New(third, "post")
+		go func() { _ = ex.Work(t.Context(), 1, d.mail) }() // until the node leaves
+		testkit.Elapse(8 * time.Second)
+		must.OK(t, schedule.EveryWith(t.Context(), third, "nightly", d.timetable, d.bill, "", schedule.Config{Missed: schedule.LeaveOut}))
+		must.OK(t, executor.Every(t.Context(), ex, "nightly", d.timetable, d.mail, ""))
+		d.wantTimes(125*time.Second, 2, "after a slow restart")
+		d.wantTimes(185*time.Second, 3, "a minute after the restart")
 	})
 }
 
