@@ -362,7 +362,7 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 
 	if at.Life == n.id {
 		s.cmd.Input = append([]byte(nil), s.buf...)
-		n.startLocal(&s.cmd, discardReport{}, n.isRunningWork(ctx))
+		n.startLocal(&s.cmd, localSend{n}, n.isRunningWork(ctx))
 		return nil
 	}
 
@@ -371,12 +371,6 @@ func (a *Action[In, Out]) Send(ctx context.Context, n *Node, on Target, in In) e
 	}
 	return nil
 }
-
-// discardReport is a transport.Receiver that ignores the report.
-type discardReport struct{}
-
-// Report implements transport.Receiver.
-func (discardReport) Report(wire.Report) {}
 
 // directCall is a call to this node whose input and result are not encoded. It is also the context
 // of Do.

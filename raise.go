@@ -225,6 +225,7 @@ func (e *Event[In, Out]) raiseDelayed(n *Node, r *pendingRaise[Out], c *wire.Com
 
 		release()
 		if err != nil {
+			n.noteDroppedRaise()
 			var none Out
 			r.resolve(none, err)
 		}
@@ -358,6 +359,11 @@ func (r *pendingRaise[Out]) Report(rep wire.Report) {
 		return
 	}
 
+	wasRefused := rep.Outcome == wire.NeverRan && rep.Error != nil && rep.Error.Flags&fault.Refused != 0
+	if wasRefused && r.at.Life != 0 { // a durable run is not sent to a node
+		r.node.noteDroppedRaise()
+	}
+
 	r.sent = nil // the future must not keep the input alive
 	var out Out
 	if err == nil {
@@ -449,6 +455,7 @@ func (r *pendingRaise[Out]) scheduleResend(err error) bool {
 			defer r.node.active.Done()
 		}
 		if err := r.send(r.sent); err != nil && !r.scheduleResend(err) {
+			r.node.noteDroppedRaise()
 			var none Out
 			r.resolve(none, err)
 		}

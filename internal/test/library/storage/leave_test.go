@@ -68,6 +68,9 @@ func TestLeave_ReportsWhatItDrops(t *testing.T) {
 			}}
 			return errOf(executor.Submit(ctx, brief.New(n, "work"), parent, ""))
 		}},
+		"a delayed raise": {want: "raises of events that are not durable: 1", accept: func(ctx context.Context, n *distgear.Node) error {
+			return errOf(checkout.Raise(ctx, n, "desk", distgear.Delay(time.Hour)))
+		}},
 		"a stuck rollback": {want: "stuck runs that are not durable: 1", accept: func(ctx context.Context, n *distgear.Node) error {
 			return errOf(trip.Raise(ctx, n, ""))
 		}},
