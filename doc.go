@@ -53,23 +53,19 @@
 //
 // Inputs, results, signals and the contents of shared objects are encoded as JSON, following the
 // rules of [encoding/json]. Strings, byte slices and types that define a binary encoding are sent as
-// raw bytes. Unexported fields and fields tagged `json:"-"` are omitted, so a struct may hold a mutex
-// or a cache in addition to its exported fields.
+// raw bytes.
 //
-// Two kinds of type are rejected in a cluster, or with [Config.EncodeAll], by an error that names the type:
+// A value arrives with all of its data, or is refused, also in a process that is alone. The sender
+// gets an error with the path of a part that encoding would drop or change, such as an unexported
+// field that is set, or an int in an any. The tag `json:"-"` declares that a field stays behind.
+// Locks and times pass. docs/reference/library/values.md lists all cases.
 //
-//   - types with nothing to encode: channels, functions, and structs with only unexported fields;
-//   - structs that embed a type with its own encoding, such as [time.Time], and have other fields,
-//     because the encoding of the embedded type would replace that of the struct.
+// A reader whose type lacks a field that is set keeps that field, passes the work to another node, or
+// gets an error. The tags `distgear:"was=NAME"` and `distgear:"dropped=NAME"` declare that a field was
+// renamed or removed. See docs/reference/library/changing-types.md.
 //
-// Encoding a value fails if an exported field or an element, at any depth, is a non-zero struct with
-// only unexported fields. The error includes the path to that struct. Maps, queues and topics also
-// reject a non-nil field whose type is an interface with methods, such as error; in an input or a
-// result, such a field may not cause an error until it is decoded. The unexported fields of an
-// embedded struct are treated as fields of the outer struct, and are omitted.
-//
-// Within a process, some values are passed without being encoded. Set [Config.EncodeAll] to encode
-// these too, so that a single-process test sees the values that a cluster would deliver.
+// Within a process, some values are checked but not copied. Set [Config.EncodeAll] to encode these
+// too, so that a single-process test sees the values that a cluster would deliver.
 //
 // # Guarantees
 //

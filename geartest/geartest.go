@@ -18,8 +18,8 @@
 // process and as several, and compares the output. The subpackage history checks the responses that
 // clients received against a model; crash and replay test durable events (docs/library/testing.md).
 //
-// Nodes.EncodeAll reveals within one process what sending does to values: an unexported field is
-// lost, a pointer is no longer shared, a result is too large.
+// Nodes.EncodeAll reveals within one process what sending does to values: a pointer is no longer
+// shared, a result is too large.
 //
 // # Guarantees
 //

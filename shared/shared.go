@@ -46,14 +46,12 @@
 //
 // # Values
 //
-// Values are encoded as described in package distgear. A type that cannot be
-// encoded is refused with ErrInvalid.
+// Values are encoded as described in package distgear. One that would not arrive
+// with all of its data is refused with ErrInvalid.
 //
-// In a process that is alone, values are not encoded but passed on as they are:
-// do not modify a value after storing it. Types with pointers, channels or
-// functions work there although they would not in a cluster, and the log warns
-// about them. With distgear.Config.EncodeAll, a process that is alone treats
-// values as a cluster does.
+// In a process that is alone, values are checked, and then passed on as they are:
+// do not modify a value after storing it. With distgear.Config.EncodeAll, such a
+// process copies and measures values as a cluster does.
 //
 // # Guarantees
 //

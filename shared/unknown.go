@@ -3,8 +3,9 @@ package shared
 import "github.com/distgear/distgear/internal/base/codec"
 
 // Unknown keeps the fields of a value that a struct does not have, because another version of
-// the program wrote it. Embed it in the struct, and a value that is loaded and stored again loses
-// nothing. That includes the fields of structs within it, but not of those in its slices and maps.
+// the program wrote it. Embed it in the struct, and the value is accepted with such fields, and
+// takes them wherever it is stored or sent. That includes the fields of structs within it, but not
+// of those in its slices and maps. A map keeps the fields of an entry even without Unknown.
 //
 //	type Account struct {
 //		Balance int

@@ -111,7 +111,7 @@ func (c *entryCodec[T]) read(r tuples.Record, refusal func(*codec.Change) error)
 
 	if err := refusal(change); err != nil {
 		var zero T
-		return zero, fmt.Errorf("%w: entry %d of space %q does not fit the type; it stays there until it is cancelled: %w", shared.ErrInvalid, r.ID, c.space, err)
+		return zero, fmt.Errorf("%w: entry %d of space %q does not fit the type; it stays there: %w", shared.ErrInvalid, r.ID, c.space, err)
 	}
 	return v, nil
 }

@@ -18,8 +18,8 @@ import (
 //
 // Integers come back as int (or uint64 if they are too large), and other numbers as float64. Strings,
 // booleans and nil stay what they are. Anything else comes back as encoding/json decodes it into an any;
-// Scan converts it. A value that would come back empty, such as an error or a struct with only unexported
-// fields, is refused.
+// Scan converts it. A value that would lose data, such as an error or a struct with an unexported field that
+// is set, is refused.
 type Tuple []any
 
 // MarshalJSON implements json.Marshaler. It writes a whole float with a point, so that it stays a float.
