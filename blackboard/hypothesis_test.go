@@ -34,9 +34,9 @@ func TestLevel_ValuesThatWouldBeLost(t *testing.T) {
 		Celsius float64
 	}
 	b := alone(t)
-	wantRefused(t, b, price{}, price{500}, "price exports no field")
+	wantRefused(t, b, price{}, price{500}, ".cents is set")
 	wantRefused(t, b, reading{}, reading{time.Now(), 21}, "without Celsius")
-	wantRefused(t, b, nil, errors.New("no room"), "another node")
+	wantRefused(t, b, nil, errors.New("no room"), "would not arrive")
 }
 
 func TestLevel_ChangeKeepsUnknownFields(t *testing.T) {

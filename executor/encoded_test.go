@@ -13,7 +13,7 @@ import (
 func TestEncodeAll(t *testing.T) {
 	type part struct {
 		Number int
-		note   string
+		note   string `json:"-"`
 	}
 	turn := &distgear.Action[part, part]{Name: "turn", Do: func(_ context.Context, p part) (part, error) { return part{len(p.note), "made here"}, nil }}
 	for encoded, want := range map[bool]part{false: {len("as it is"), "made here"}, true: {}} {

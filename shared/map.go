@@ -64,8 +64,8 @@ import (
 // not modify a value after it was stored or loaded. Only transactions and Compute work on
 // copies there.
 //
-// A program that stores a value drops the fields that its type lacks, and logs a warning if
-// it has read them. Embed Unknown to keep them.
+// Fields of an entry that the type lacks stay when a program reads the value and replaces
+// it. A value with a field that may have been renamed is refused with ErrInvalid.
 //
 // Within a process, all uses of a name must have the same types of keys and values.
 // Otherwise operations return ErrMismatch. If the types differ between nodes, values may

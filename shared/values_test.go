@@ -2,7 +2,6 @@ package shared_test
 
 import (
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -17,15 +16,14 @@ type (
 	article struct {
 		Name  string
 		Tags  []string
-		draft bool
+		draft bool `json:"-"`
 	}
 	motor struct{ stop func() }
 )
 
-// TestValuesThatCannotTravel: they are refused by name. A process that is alone may have them, and is warned.
+// TestValuesThatCannotTravel: they are refused by name.
 func TestValuesThatCannotTravel(t *testing.T) {
-	log := &strings.Builder{}
-	alone := testcluster.Join(t, distgear.Config{Name: "alone", Logger: slog.New(slog.NewTextHandler(log, nil))})
+	alone := testcluster.Join(t, distgear.Config{Name: "alone"})
 	hub := testcluster.Join(t, distgear.Config{Name: "n0", Serve: "127.0.0.1:0"})
 	encoded := testcluster.Join(t, distgear.Config{Name: "encoded", EncodeAll: true})
 	for _, n := range []*distgear.Node{alone, hub, encoded} {
@@ -36,34 +34,14 @@ func TestValuesThatCannotTravel(t *testing.T) {
 			`"map"`: shared.NewMap[string, price](n, "map").Store(ctx, "a", price{500}), `"queue"`: shared.NewQueue[price](n, "queue", 0).Put(ctx, price{500}),
 			`"topic"`: published, `topic "topic"`: subscribed, "key: ": shared.NewMap[price, int](n, "keys").Store(ctx, price{500}, 1),
 		} {
-			if n == alone && what != "key: " {
-				if err != nil {
-					t.Errorf("alone, %s: %v", what, err)
-				}
-				continue
-			}
 			if !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), "shared_test.price would arrive empty") || !strings.Contains(err.Error(), what) {
 				t.Errorf("%s, %s: %v", n.Name(), what, err)
 			}
 		}
 
-		motors := shared.NewMap[string, *motor](n, "motors")
-		stopped := false
-		err := motors.Store(ctx, "a", &motor{func() { stopped = true }})
-		if n != alone {
-			if !errors.Is(err, shared.ErrInvalid) {
-				t.Errorf("%s: %v", n.Name(), err)
-			}
-			continue
+		if err := shared.NewMap[string, *motor](n, "motors").Store(ctx, "a", &motor{func() {}}); !errors.Is(err, shared.ErrInvalid) {
+			t.Errorf("%s: %v", n.Name(), err)
 		}
-		if e, ok, err2 := motors.Load(ctx, "a"); err != nil || err2 != nil || !ok {
-			t.Errorf("%v, %v", err, err2)
-		} else if e.stop(); !stopped {
-			t.Error("another motor")
-		}
-	}
-	if text := log.String(); strings.Count(text, "works only while the process is alone") != 4 || !strings.Contains(text, "name=motors") {
-		t.Errorf("the log: %s", text)
 	}
 }
 

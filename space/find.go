@@ -89,7 +89,11 @@ func (s *Space[T]) findOne(ctx context.Context, what string, mode tuples.Mode, w
 
 	q := tuples.Query{Mode: mode, Min: 1, Max: 1}
 	err = s.find(ctx, what, &q, wait, patterns, func(r tuples.Record) (err error) {
-		v, err = s.entries.decode(r)
+		if mode == tuples.Take {
+			v, err = s.entries.decodeTaken(r)
+		} else {
+			v, err = s.entries.decode(r)
+		}
 		ok = err == nil
 		return err
 	})
@@ -114,7 +118,7 @@ func (s *Space[T]) takeMany(ctx context.Context, least, most int, wait bool, pat
 
 	q := tuples.Query{Mode: tuples.Take, Min: min(least, tuples.MaxEntries), Max: min(most, tuples.MaxEntries)}
 	err = s.find(ctx, "take", &q, wait, patterns, func(r tuples.Record) error {
-		v, err := s.entries.decode(r)
+		v, err := s.entries.decodeTaken(r)
 		values = append(values, v)
 		return err
 	})

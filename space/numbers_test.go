@@ -47,11 +47,13 @@ func (a account) number(field string) *big.Rat {
 func TestNumbers_AgreeWithBig(t *testing.T) {
 	placements(t, func(t *testing.T, a, b *distgear.Node) {
 		r := rand.New(rand.NewPCG(testkit.Seed(t), 0))
-		all := make([]account, 100) // enough for indexes
+		all := make([]account, 100)                  // enough for indexes
+		written := make([]json.RawMessage, len(all)) // an account is refused, since its Any would not stay a json.Number
 		for i := range all {
 			all[i] = randomAccount(r)
+			written[i], _ = json.Marshal(all[i])
 		}
-		_, err := space.New[account](a, "accounts").WriteAll(t.Context(), all)
+		_, err := space.New[json.RawMessage](a, "accounts").WriteAll(t.Context(), written)
 		must(t, err)
 
 		// The field Any would be read as a float64, which some of the numbers exceed.

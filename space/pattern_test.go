@@ -63,7 +63,7 @@ func TestPattern_Matches(t *testing.T) {
 		{No: 0},
 		{No: 1, Text: "a<b", Big: math.MaxUint64, Share: 0.1, At: noon.In(tokyo), Limit: new(0), Tags: []string{"x"}, Labels: map[string]int{"k": 0}, Extra: "7", Corner: &sparse{}},
 		{No: 2, Text: "ab", Big: math.MaxUint64 - 1, Done: true, At: noon.Add(time.Hour), Place: place{1, 0}, Tags: []string{"x", "y"}, Color: 1, Quoted: 5, Path: []sparse{{}}, Corner: &sparse{1, 1, 1, [2]int{1, 1}}},
-		{No: 3, Base: Base{"ann"}, Text: "b", Share: -2, Limit: new(4), Place: place{1, 2}, Labels: map[string]int{"K": 1}, Raw: []byte{1}, Extra: 7},
+		{No: 3, Base: Base{"ann"}, Text: "b", Share: -2, Limit: new(4), Place: place{1, 2}, Labels: map[string]int{"K": 1}, Raw: []byte{1}, Extra: 7.0},
 	}
 
 	cases := []struct {

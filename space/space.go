@@ -22,9 +22,9 @@
 // entries, all in the memory of the hub.
 //
 // Programs may use different versions of a type. A field that an entry lacks matches, and is read, as
-// its zero value. A field that the reader's type lacks stays in the space through Read, Claim and
-// Replace; embed [Unknown] to keep it through Take and Write too. Replace and Write do not keep
-// the unknown fields of structs in slices and maps.
+// its zero value. A field that the reader's type lacks stays in the space through Read and Replace.
+// If it is set, Take and Claim fail and leave the entry, unless the type embeds [Unknown] or declares
+// the field as dropped.
 //
 // Spaces have their names in common with the objects of package shared, and return its errors.
 //

@@ -51,7 +51,7 @@ func (c *cloner) detach(v reflect.Value, depth int) {
 			c.detachReference(v, depth+1)
 		}
 	case reflect.Interface:
-		if !v.IsNil() && v.NumMethod() == 0 {
+		if !v.IsNil() && (v.NumMethod() == 0 || casesOf(v.Type()) != nil) {
 			v.Set(c.copyOf(v.Elem(), depth))
 		}
 	case reflect.Array:

@@ -55,6 +55,7 @@
 //   - codec.go, json.go, pair.go, show.go: the entry points
 //   - typeinfo.go: the choice of an encoding for each type
 //   - append.go, appendtext.go, decode.go: encoding and decoding
+//   - oneof.go: decoding the oneofs of protobuf messages
 //   - fields.go: the short path for structs of scalars
 //   - sendable.go: the types that cannot be sent
 //   - loss.go, losscheck.go, data.go: the sender's half of the rule, its plan for each type, and what counts as data

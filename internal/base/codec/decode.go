@@ -204,7 +204,7 @@ func (ti *typeInfo) decodeTagged(data []byte, v any) error {
 		return fmt.Errorf("codec: cannot decode binary data of %d bytes into %s: decode into the type that was sent, which has MarshalBinary", len(body), ti.typ)
 	}
 
-	if err := json.Unmarshal(body, v); err != nil {
+	if err := ti.unmarshalJSON(body, v); err != nil {
 		return fmt.Errorf("codec: cannot decode JSON into %s: %w: the writer and the reader of a value need compatible types", ti.typ, err)
 	}
 	ti.noteUnknown(v, body)

@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"encoding/json"
 	"reflect"
 	"unsafe"
 )
@@ -53,7 +52,7 @@ func (ti *typeInfo) unmarshal(data []byte, p any) (err error) {
 	defer recoverMethod(&err)
 
 	data = ti.withCurrentNames(data)
-	if err = json.Unmarshal(data, p); err == nil {
+	if err = ti.unmarshalJSON(data, p); err == nil {
 		ti.noteUnknown(p, data)
 	}
 	return err

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"time"
 	"unicode/utf8"
+
+	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // This file has the sender's half of the rule: a value of which encoding would drop or change some data is refused.
@@ -133,6 +135,8 @@ func (f lossFinder) findInInterface(v reflect.Value) *loss {
 	}
 
 	switch {
+	case v.NumMethod() > 0 && casesOf(v.Type()) != nil:
+		return nil
 	case v.NumMethod() > 0 && f.roundTrip: // otherwise a reader with another type may decode it
 		return lossf("cannot be sent to another node unless it is nil: JSON cannot be decoded into the interface %s: use a string or a concrete type, "+orOmit, v.Type())
 	case v.NumMethod() > 0 || !f.typed || f.exact:
@@ -223,7 +227,10 @@ func (f lossFinder) findInMarshaler(c *lossCheck, v reflect.Value) *loss {
 	case c.methods == embedsMethods:
 		return f.findBesideEmbedded(v)
 	case c.methods == onlyMarshals:
-		return f.tryRoundTrip(v, f.roundTrip)
+		// Only a string or bytes can take text without a method. For other types the reader reports an error.
+		if k := t.Kind(); f.roundTrip || k == reflect.String || k == reflect.Slice || userjson.WritesJSON(reflect.PointerTo(t)) {
+			return f.tryRoundTrip(v, f.roundTrip)
+		}
 	case f.checksText:
 		if encoded, _ := json.Marshal(interfaceOf(v)); hasReplacement(encoded) && f.tryRoundTrip(v, false) != nil {
 			return lossf("would arrive changed: its text is not valid UTF-8: use a []byte for other data")

@@ -38,6 +38,7 @@ type shapePlanner struct {
 	planned     map[reflect.Type]*shape
 	hasFormer   bool
 	mayLookZero bool
+	hasOneofs   bool
 	faults      []error
 }
 
@@ -45,7 +46,7 @@ type shapePlanner struct {
 func (ti *typeInfo) planShape() error {
 	p := shapePlanner{planned: map[reflect.Type]*shape{}}
 	ti.shape = p.plan(ti.typ)
-	ti.hasFormerNames, ti.needsSetMarks = p.hasFormer, p.mayLookZero
+	ti.hasFormerNames, ti.needsSetMarks, ti.hasOneofs = p.hasFormer, p.mayLookZero, p.hasOneofs
 	return errors.Join(p.faults...)
 }
 
@@ -77,7 +78,12 @@ func (p *shapePlanner) plan(t reflect.Type) *shape {
 	case reflect.Float32:
 		s.floatBits = 32
 	case reflect.Float64, reflect.Interface:
-		s.floatBits = 64
+		if cases := casesOf(t); cases != nil {
+			p.planned[t] = s
+			p.planOneof(s, cases)
+		} else {
+			s.floatBits = 64
+		}
 	case reflect.Struct:
 		p.planned[t] = s
 		p.planStruct(s, t)
@@ -90,6 +96,7 @@ func (p *shapePlanner) plan(t reflect.Type) *shape {
 }
 
 func (p *shapePlanner) planStruct(s *shape, t reflect.Type) {
+	noteOneofs(t)
 	s.isStruct, s.byName = true, map[string]int{}
 	for i, f := range userjson.FieldsInOrder(t) {
 		s.byName[f.Name] = i
@@ -97,6 +104,17 @@ func (p *shapePlanner) planStruct(s *shape, t reflect.Type) {
 		s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type)})
 	}
 	p.readTags(s, t, t, nil)
+}
+
+// planOneof makes s the shape of a struct that has the fields of all cases.
+func (p *shapePlanner) planOneof(s *shape, cases []reflect.Type) {
+	p.hasOneofs, s.isStruct, s.byName = true, true, map[string]int{}
+	for _, c := range cases {
+		for _, f := range userjson.FieldsInOrder(c) {
+			s.byName[f.Name] = len(s.fields)
+			s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type)})
+		}
+	}
 }
 
 // readTags reads the tags of the struct t, which is outer or is embedded in it at index.

@@ -53,6 +53,7 @@ type typeInfo struct {
 	shape          *shape // nil unless the type reads names from JSON
 	hasFormerNames bool   // a field in shape has the option "was"
 	needsSetMarks  bool   // a field in shape may look zero although it is set
+	hasOneofs      bool   // see oneof.go
 }
 
 // at returns the address of a value as a pointer to the type.

@@ -136,18 +136,9 @@ type (
 	}
 )
 
-// A handler whose values would be lost on their way is refused by name, with all its faults. A process that is alone may have it: nothing is lost there.
+// A handler whose values would be lost on their way is refused by name, with all its faults.
 func TestHandle_TypesThatCannotTravel(t *testing.T) {
-	pay := &distgear.Action[cents, cents]{Name: "double", Do: func(_ context.Context, c cents) (cents, error) { return cents{2 * c.amount}, nil }}
-	alone := geartest.Alone(t, geartest.Nodes{}).Here()
-	if err := alone.Handle(pay); err != nil {
-		t.Error(err)
-	}
-	if out, err := pay.Call(t.Context(), alone, distgear.Any(), cents{21}); err != nil || out.amount != 42 {
-		t.Errorf("%+v, %v", out, err)
-	}
-
-	err := geartest.Alone(t, geartest.Nodes{EncodeAll: true}).Here().Handle(
+	err := geartest.Alone(t, geartest.Nodes{}).Here().Handle(
 		&distgear.Action[cents, endpoint]{Name: "pay", Do: func(context.Context, cents) (endpoint, error) { return endpoint{}, nil }},
 		&distgear.Event[chan int, struct{ F func() }]{Name: "tell", On: func(context.Context, *distgear.Run, chan int) (struct{ F func() }, error) { panic("not reached") }},
 	)
@@ -161,10 +152,10 @@ func TestHandle_TypesThatCannotTravel(t *testing.T) {
 	}
 }
 
-// reading has an unexported field beside exported ones: that is no mistake, but it does not travel.
+// reading has a field that is declared not to travel.
 type reading struct {
 	Celsius float64
-	at      time.Time
+	at      time.Time `json:"-"`
 }
 
 // What works alone only because values stay in the process is found there with EncodeAll, as it is on nodes.
@@ -191,7 +182,7 @@ func TestEncodeAll(t *testing.T) {
 		if _, err := page.Call(ctx, here, on, ""); (err == nil) != c.works {
 			t.Errorf("%s: a result that is too large: %v", name, err)
 		}
-		if _, err := broken.Call(ctx, here, on, math.NaN()); (err == nil) != c.works {
+		if _, err := broken.Call(ctx, here, on, math.NaN()); err == nil {
 			t.Errorf("%s: an input that JSON does not have: %v", name, err)
 		}
 	}
