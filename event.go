@@ -146,6 +146,9 @@ func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) 
 	if e.Durable && c.lease == nil {
 		return n.forwardToLedger(ctx, c)
 	}
+	if isHubEvent(e.Name) && !c.Undo { // the hub sends its own record of the member, which has more fields
+		c.Input = codec.AsCallers(c.Input)
+	}
 	if c.lease == nil && !c.Undo {
 		if err := e.checkNestedInput(c); err != nil {
 			return nil, err

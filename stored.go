@@ -30,7 +30,7 @@ func readInput[T any](c *Command, of codec.Of[T], what, kind string, data []byte
 // sender's mistake, unless it was stored and so may be that of another version.
 func (c *Command) judge(what string, data []byte, change *codec.Change) (misfit, err error) {
 	switch {
-	case change.Refusal() == nil:
+	case change.Refusal() == nil, change.Err == nil && isHubEvent(c.Kind):
 		return nil, nil
 	case change.Err != nil && (!c.isStored || codec.IsCallers(data)):
 		return nil, change.Err

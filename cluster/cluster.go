@@ -34,11 +34,11 @@ type Member struct {
 
 // Load is the load that a node last reported.
 type Load struct {
-	CPU         float64        `json:"cpu"`             // share of the host's processors in use, 0 to 1
-	Memory      uint64         `json:"memory"`          // resident memory, in bytes
-	MemoryTotal uint64         `json:"memory_total"`    // the host's memory, in bytes
-	InFlight    int            `json:"in_flight"`       // commands that the node has not finished
-	Kinds       map[string]int `json:"kinds,omitempty"` // commands in flight, by kind
+	CPU         float64        `json:"cpu"`                                     // share of the host's processors in use, 0 to 1
+	Memory      uint64         `json:"memory"`                                  // resident memory, in bytes
+	MemoryTotal uint64         `json:"memory_total" distgear:"was=memoryTotal"` // the host's memory, in bytes
+	InFlight    int            `json:"in_flight" distgear:"was=inFlight"`       // commands that the node has not finished
+	Kinds       map[string]int `json:"kinds,omitempty"`                         // commands in flight, by kind
 }
 
 // State is the state of a member, as the hub has determined it.

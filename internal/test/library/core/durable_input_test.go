@@ -112,7 +112,7 @@ func TestDurable_ParkedWithTheCause(t *testing.T) {
 	}
 }
 
-// No handler that is older than the raiser's event begins a run, since it would not see a new field.
+// No handler that is older than the raiser's event begins a run.
 func TestDurable_NotBegunByAnOlderHandler(t *testing.T) {
 	t.Parallel()
 	type before struct{ Amount int }
@@ -131,9 +131,9 @@ func TestDurable_NotBegunByAnOlderHandler(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	here := c.Here()
-	raise := func() *distgear.Future[int] {
+	raise := func(discount int) *distgear.Future[int] {
 		t.Helper()
-		f, err := newer.Raise(ctx, here, after{Amount: 10, Discount: 3})
+		f, err := newer.Raise(ctx, here, after{Amount: 10, Discount: discount})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +147,7 @@ func TestDurable_NotBegunByAnOlderHandler(t *testing.T) {
 	}
 
 	// With only the older handler the run waits, unless an operator decides otherwise.
-	waiting, adopted := raise(), raise()
+	waiting, adopted := raise(3), raise(0)
 	awaitRun(t, here, waiting.ID(), record.Parked, "was raised by version 1")
 	awaitRun(t, here, adopted.ID(), record.Parked, "was raised by version 1")
 	if err := here.AdoptRun(ctx, adopted.ID()); err != nil {
@@ -160,7 +160,7 @@ func TestDurable_NotBegunByAnOlderHandler(t *testing.T) {
 
 	var runs []*distgear.Future[int]
 	for range 40 {
-		runs = append(runs, raise())
+		runs = append(runs, raise(3))
 	}
 	for _, f := range runs {
 		expect(f, 7)
