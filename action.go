@@ -38,6 +38,11 @@ type Action[In, Out any] struct {
 	// name separately. Nil means none.
 	Formerly []string
 
+	// SharesName says that other programs are meant to handle the same work under Name. Without it, a node is refused
+	// with [ErrRefused] while another has a handler of this name that is evidently unrelated: it differs in most of its
+	// program, its input's type, that type's fields, and the handlers beside it. It is enough to set it on one of them.
+	SharesName bool
+
 	// Do performs the action. Its context ends after Timeout, or when the command is cancelled.
 	Do func(context.Context, In) (Out, error)
 

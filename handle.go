@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/internal/base/observe"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/membership"
+	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/nodeapi"
@@ -77,7 +78,11 @@ func (c *Command) Decode(v any) error {
 // request. The Do and the Undo of a step have different keys; see [StepIdempotencyKey]. The key is empty
 // for a plain [Action.Call] and outside of handlers.
 //
-// DistGear chooses this key. It is unrelated to the key that [Key] and [WithKey] set for [Limits].
+// If the raiser or submitter has chosen the ID, the key of a step or task has a checksum of the run's or task's input.
+// So an ID that is used again after its retention or a deletion gets the same keys only with the same input. In the
+// handler of a durable event, which must have no effects of its own, the key is the run's ID.
+//
+// DistGear chooses this key, and its form may change. It is unrelated to the key that [Key] and [WithKey] set for [Limits].
 func IdempotencyKey(ctx context.Context) string {
 	key, _ := ctx.Value(runner.Key{}).(string)
 	return key
@@ -126,9 +131,15 @@ type durableEvent interface {
 // reached is informed later.
 //
 // If any handler is invalid, none is added, and the error wraps [ErrInvalid] and lists all
-// problems. Handle panics if a handler is nil.
+// problems. It wraps [ErrRefused] if another node has an unrelated handler of the same name: see
+// [Action.SharesName]. Handle panics if a handler is nil.
 func (n *Node) Handle(hs ...Handler) error {
+	release, err := n.claimNames("", hs)
+	if err != nil {
+		return err
+	}
 	if err := n.addOffers(hs); err != nil {
+		release()
 		return err
 	}
 
@@ -205,6 +216,9 @@ func (n *Node) newOffer(kind string, h, wrapped Handler) *offer {
 	return o
 }
 
+// announceTimeout limits the wait until the hub knows of a change of the node's kinds.
+const announceTimeout = 5 * time.Second
+
 // announceKinds sends the hub the kinds that this node offers now.
 func (n *Node) announceKinds() {
 	s := n.session.Load()
@@ -212,7 +226,7 @@ func (n *Node) announceKinds() {
 		return
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 	defer cancel()
 	if err := s.SetKinds(ctx); err != nil {
 		n.cfg.Logger.Warn("the hub does not know of new handlers yet", "err", err)
@@ -281,6 +295,5 @@ func (n *Node) offeredKinds() []string {
 		}
 	}
 	ks = append(ks, n.api.OfferedKinds()...)
-	slices.Sort(ks)
-	return ks
+	return members.WithTraits(ks, n.claims.list())
 }

@@ -27,7 +27,7 @@ func publicMember(m *members.Member) cluster.Member {
 		State:       cluster.State(m.State),
 		Since:       m.Since,
 		Labels:      m.Labels,
-		Kinds:       m.Kinds,
+		Kinds:       withoutTraits(m.Kinds),
 		Version:     m.Version,
 		Load:        cluster.Load(m.Load),
 	}

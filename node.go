@@ -128,6 +128,7 @@ type Node struct {
 	stop          chan struct{}  // closed when draining is over
 
 	watchers membership.Watchers
+	claims   nameClaims
 
 	mu      sync.Mutex
 	leaving bool  // Leave was called

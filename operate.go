@@ -57,17 +57,18 @@ func (n *Node) ResolveUndo(ctx context.Context, id record.RunID, step string, ho
 }
 
 // ApproveRun sends a decision to a durable run that waits for it in [Run.Approve], or will later.
-// Its errors are those of [Node.TellRun].
+//
+// A decision is about one request. If the run asks several times under one name, a.Request says which; zero means the
+// first. The run's record lists a later request as "approve NAME (request 2)", and name may be given in that form too.
+//
+// The error is [ErrConflict] if the request has been decided or has ended, unless a.Request is set and the decision is
+// the same. So a repeated or late decision never answers a later request. Other errors are those of [Node.TellRun].
 func (n *Node) ApproveRun(ctx context.Context, id record.RunID, name string, a record.Approval) error {
 	if err := n.api.RefuseRepeat(ctx, "Node.ApproveRun", nodeapi.UseAction); err != nil {
 		return err
 	}
 
-	s, err := runs.ApprovalSignal(name, a)
-	if err != nil {
-		return err
-	}
-	return n.durableRuns.Signal(ctx, string(id), s)
+	return n.finder().Approve(ctx, id, name, a)
 }
 
 // AdoptRun resumes a parked durable run. If the run was parked because its handler's plans differ

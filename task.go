@@ -26,6 +26,7 @@ func (n *Node) newExecution() nodeapi.Execution {
 		Hold:          n.active.Hold,
 		Release:       n.active.Done,
 		AnnounceKinds: n.announceKinds,
+		ClaimActions:  n.claimActions,
 		CheckHandler:  checkAction,
 		DescribeInput: describeInput,
 		IsIdempotent:  isIdempotent,

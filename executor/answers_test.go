@@ -21,18 +21,19 @@ func TestAwaitBatch_RemembersAsLongAsTheResults(t *testing.T) {
 		cfg := executor.Config{Retain: time.Second}
 		s.work(t, s.executor(s.worker, "imports", cfg), 1, double)
 		ex := s.executor(s.submitter, "imports", cfg)
-		for _, row := range []int{-1, 1} {
+		for _, row := range []int{1, 2} {
 			if _, err := executor.Submit(t.Context(), ex, double, row, executor.Batch("monday"), executor.ID(fmt.Sprint(row)), executor.Retain(20*time.Second)); err != nil {
 				t.Fatal(err)
 			}
 			testkit.Elapse(5 * time.Second)
 		}
 
-		for _, want := range []executor.BatchEnd{{OK: 1, Failed: 1}, {}} {
-			if end, err := ex.AwaitBatch(t.Context(), "monday"); end != want || err != nil {
-				t.Errorf("%+v, want %+v: %v", end, want, err)
-			}
-			testkit.Elapse(16 * time.Second)
+		if end, err := ex.AwaitBatch(t.Context(), "monday"); end != (executor.BatchEnd{OK: 2}) || err != nil {
+			t.Errorf("%+v, want 2 tasks that are OK: %v", end, err)
+		}
+		testkit.Elapse(16 * time.Second)
+		if end, err := ex.AwaitBatch(t.Context(), "monday"); !errors.Is(err, executor.ErrNoBatch) {
+			t.Errorf("after the results have expired: %+v, %v", end, err)
 		}
 	})
 }

@@ -270,6 +270,9 @@ func (e *Executor) Name() string { return e.name }
 //
 // Several calls of Work may run on one node, each with its own slots. The node need not handle the
 // actions. In a process that is alone, the executor runs no tasks itself while Work runs.
+//
+// Work returns [distgear.ErrRefused] if another worker of the executor has an unrelated action of the same name: see
+// [distgear.Action.SharesName].
 func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgear.Handler) error {
 	if e.configErr != nil {
 		return e.configErr
@@ -308,6 +311,11 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 		concurrency = runtime.GOMAXPROCS(0)
 	}
 
+	release, err := e.api.ClaimActions(e.name, handlers)
+	if err != nil {
+		return fmt.Errorf("work for executor %q: %w", e.name, err)
+	}
+
 	if e.own != nil {
 		defer e.own.giveWay()()
 	}
@@ -321,7 +329,6 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 		detachers = append(detachers, e.queue.AddWorker(w))
 	}
 
-	var err error
 	select {
 	case <-ctx.Done():
 	case <-w.Closed():
@@ -334,6 +341,7 @@ func (e *Executor) Work(ctx context.Context, concurrency int, actions ...distgea
 
 	detachCtx, cancel := context.WithTimeout(context.Background(), detachTimeout)
 	defer cancel()
+	release() // before the node announces that the worker is gone
 	for _, detach := range detachers {
 		detach(detachCtx)
 	}

@@ -61,6 +61,9 @@ func (s *State) rememberKinds(kinds []string) {
 		return
 	}
 	for _, kind := range kinds {
+		if s.rules.Strict && members.IsTraits(kind) { // each release may bring new ones
+			continue
+		}
 		if len(s.knownKinds) < bounds.Of(maxKnownKinds, 4) {
 			s.knownKinds[kind] = struct{}{}
 		}

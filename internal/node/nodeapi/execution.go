@@ -23,6 +23,10 @@ type Execution struct {
 	// CheckHandler returns an error if h is not a valid action.
 	CheckHandler func(h any) error
 
+	// ClaimActions returns an error if another node has an unrelated action of one of these names for an executor.
+	// Otherwise the names are claimed until the first call of release.
+	ClaimActions func(executor string, actions map[string]any) (release func(), err error)
+
 	// IsIdempotent reports whether h is an action that may run twice.
 	IsIdempotent func(h any) bool
 

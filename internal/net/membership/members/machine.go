@@ -181,6 +181,11 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 
 	// A lease from the previous hub can be valid only during this machine's first time-to-live.
 	resume := q.Resume && !m.restored && m.now < m.cfg.TTL && (old == nil || old.adopted && old.member.State.Live())
+	if old == nil && !q.Resume { // a process that has been a member keeps its handlers
+		if s := m.strangerFault(q.Name, q.Kinds, nil); s != "" {
+			return Member{}, nil, &Refusal{Reason: s}
+		}
+	}
 	if resume {
 		m.adoptMembers(q.Life, q.Known)
 		if old != nil {
@@ -253,6 +258,9 @@ func (m *Machine) SetKinds(now time.Time, life, incarnation uint64, kinds []stri
 		return r.memberOrZero(), nil, err
 	}
 	if s := kindsFault(kinds); s != "" {
+		return r.member, nil, &Refusal{Reason: s}
+	}
+	if s := m.strangerFault(r.member.Name, kinds, r.member.Kinds); s != "" && rev > r.rev {
 		return r.member, nil, &Refusal{Reason: s}
 	}
 
