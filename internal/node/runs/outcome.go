@@ -81,6 +81,7 @@ type outcomeEntry struct {
 	late    bool // it arrived after BeginLeave
 	arrived time.Time
 	ended   time.Time
+	took    time.Duration   // from its arrival to its report
 	ctx     *runner.Context // nil once the attempt has ended and rep is set
 	done    chan struct{}   // closed when the attempt ends; nil if nobody waits
 	rep     wire.Report
@@ -111,8 +112,9 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 		}()
 		rep = do()
 		returned = true
-		ctx.Progress.Finish() // also of a refused command, which a new owner may be about to redirect
-		t.storeOutcome(e, &rep, now.Add(time.Since(began)))
+		ctx.Progress.Finish()      // also of a refused command, which a new owner may be about to redirect
+		e.took = time.Since(began) // others read it only after the attempt has ended
+		t.storeOutcome(e, &rep, now)
 		return rep
 	}
 

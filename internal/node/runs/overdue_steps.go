@@ -103,7 +103,7 @@ func (g *Registry) serveAttemptEnd(_ context.Context, _ cluster.NodeName, c *wir
 	defer t.mu.Unlock()
 	if r := t.runs[run]; r != nil {
 		if e := r.entries.find(key); e != nil && e.number == number && !e.running() {
-			return binary.AppendVarint(nil, e.ended.UnixNano()), nil
+			return binary.AppendVarint(nil, e.arrived.Add(e.took).UnixNano()), nil
 		}
 	}
 	return nil, nil

@@ -158,7 +158,10 @@ func TestLateSignal_LosesWhoeverIsRunning(t *testing.T) {
 }
 
 func TestLateSignal_LosesAgainstAnEarlierCancellation(t *testing.T) {
-	e := offerEvent(func(ctx context.Context, r *distgear.Run) (bool, error) { return true, receiveAccept(r)(ctx) })
+	e := offerEvent(func(ctx context.Context, r *distgear.Run) (bool, error) {
+		_, ok, err := r.ReceiveWithin(ctx, time.Hour, "accept")
+		return ok, err
+	})
 	offering(t, "deploy", e, func(hub *distgear.Node) {
 		must.OK(t, hub.CancelRun(context.Background(), "o"))
 		must.OK(t, hub.TellRun(context.Background(), "o", distgear.Signal{Name: "accept"}))

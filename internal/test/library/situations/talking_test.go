@@ -219,7 +219,7 @@ func TestInbox(t *testing.T) {
 		}
 		return "published " + text, nil
 	}}
-	article := &distgear.Event[string, string]{Name: "article", Durable: true, On: func(ctx context.Context, r *distgear.Run, topic string) (string, error) {
+	article := &distgear.Event[string, string]{Name: "article", Durable: true, KeepEffects: true, On: func(ctx context.Context, r *distgear.Run, topic string) (string, error) {
 		text, err := draft.Run(ctx, r, distgear.Any(), topic)
 		if err != nil {
 			return "", err
