@@ -106,6 +106,10 @@ func (o *raiseOptions) checkSignal() error {
 // A nil error means that the signal is stored, and [ErrUnknown] that it may be. After ErrUnknown, a signal with an
 // ID can safely be sent again. If the run has ended, the error is [ErrInvalid].
 func (n *Node) TellRun(ctx context.Context, id record.RunID, s Signal) error {
+	if n.api.IsGuarded(ctx) {
+		return n.tellOnce(ctx, id, s)
+	}
+
 	m, err := s.message()
 	if err != nil {
 		return fmt.Errorf("%w: signal to run %s: %w", ErrInvalid, id, err)
@@ -141,7 +145,7 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 		m.ID = durable.NewSignalID()
 	}
 	m.Value = n.types.MarkWrongSignal(s.Name, s.Value, m.Value)
-	node, report, err := n.durableRuns.Ask(ctx, string(id), m)
+	node, report, err := n.askOnce(ctx, id, &s, m)
 	if err == nil {
 		err = reportError(report, cluster.NodeName(node), s.Name)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/tuples"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // ErrNoObject means that an object which must exist does not.
@@ -120,6 +121,9 @@ func (st *NamedStep) refused(verdict proto.Verdict) *NamedError {
 //
 // After an error the results must not be read: the ledger may still be writing them.
 func (t *Transactions) CommitNamed(ctx context.Context, list []*NamedStep) error {
+	if err := t.Node.RefuseRepeat(ctx, "shared.CommitJSON", nodeapi.UseAction); err != nil {
+		return err
+	}
 	if len(list) == 0 {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/seal"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // ErrNoSchedule is exported and documented by package schedule.
@@ -36,6 +37,9 @@ type Schedule struct {
 // SetSchedule stores a schedule, replacing one of the same name. Its runs have the IDs NAME@TIME,
 // with the time in ms since 1970.
 func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
+	if err := c.node.RefuseRepeat(ctx, "a change of a schedule", nodeapi.UseAction); err != nil {
+		return err
+	}
 	if err := errors.Join(c.cfg.CheckRaise(s.Kind), c.node.RequireStorage("schedule", s.Name)); err != nil {
 		return err
 	}
@@ -103,6 +107,9 @@ func (c *Client) endSchedules() {
 
 // changeSchedule sends an operation on a schedule and waits for its answer.
 func (c *Client) changeSchedule(ctx context.Context, name string, op proto.Op) error {
+	if err := c.node.RefuseRepeat(ctx, "a change of a schedule", nodeapi.UseAction); err != nil {
+		return err
+	}
 	if c.schedulesEnded.Load() {
 		return fault.ErrLeft
 	}
@@ -152,6 +159,9 @@ func (c *Client) FindSchedule(ctx context.Context, name string) (st proto.Schedu
 
 // RunSchedule raises an extra run of a schedule now, and returns its ID.
 func (c *Client) RunSchedule(ctx context.Context, name string) (id string, err error) {
+	if err := c.node.RefuseRepeat(ctx, "a change of a schedule", nodeapi.UseAction); err != nil {
+		return "", err
+	}
 	st, s, err := c.FindSchedule(ctx, name)
 	if err != nil {
 		return "", err

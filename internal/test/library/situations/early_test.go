@@ -67,7 +67,7 @@ func TestActionRun_NoEffectRestsOnAResultThatIsNotStored(t *testing.T) {
 				if _, err := slow.Run(ctx, r, distgear.Any(), ""); err != nil {
 					return "", err
 				}
-				if err := effect(ctx, r.Node()); err != nil {
+				if err := effect(distgear.Repeatable(ctx), r.Node()); err != nil {
 					return "", err
 				}
 
