@@ -30,6 +30,9 @@ type Event[In, Out any] struct {
 	// raised under them. Such a run keeps its name, and Limits count for each name separately. Nil means none.
 	Formerly []string
 
+	// SharesName is as [Action.SharesName].
+	SharesName bool
+
 	// Durable makes runs survive the loss of nodes: once raised, a run is driven to its end. It is
 	// enough to set it on the nodes that handle the event; see [Event.Raise]. If the node is alone
 	// and has no [Config.Dir], no run outlives the process.

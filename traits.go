@@ -31,7 +31,7 @@ func (a *Action[In, Out]) describe() (function any, input reflect.Type, sharesNa
 }
 
 func (e *Event[In, Out]) describe() (function any, input reflect.Type, sharesName bool) {
-	return e.On, reflect.TypeFor[In](), false
+	return e.On, reflect.TypeFor[In](), e.SharesName
 }
 
 // traitKinds returns the kinds that announce the traits of handlers. prefix precedes their names.
