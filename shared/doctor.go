@@ -72,13 +72,11 @@ type LedgerInfo struct {
 	Sessions int           `json:"sessions"`           // number of sessions
 	Objects  int           `json:"objects"`            // number of shared objects
 
-	StandbyHubs []string `json:"standby_hubs,omitempty"` // names of the Standbys; empty if the hub is of an earlier release
+	StandbyHubs []string `json:"standby_hubs,omitempty"` // names of the Standbys
 
-	// Level is the cluster's feature level: hubs below it cannot join. It is 0 until the hubs have agreed
-	// on one, and if the hub is of an earlier release.
+	// Level is the cluster's feature level: hubs below it cannot join.
 	Level int `json:"level,omitempty"`
-	// HubLevels has, by name, the highest feature level of each hub that was heard; 0 if it is not known
-	// yet. It is empty if the hub is of an earlier release.
+	// HubLevels has, by name, the highest feature level of each hub that was heard.
 	HubLevels map[string]int `json:"hub_levels,omitempty"`
 	// Outlived names up to 16 nodes that kept running while the hub was restored, and so lost their sessions.
 	Outlived []string `json:"outlived,omitempty"`

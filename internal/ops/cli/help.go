@@ -299,7 +299,7 @@ Large collections are estimated from samples, and marked with "about". --exact r
 		short: "List the copies of a state",
 		long: `Lists each copy with its host, its server's process ID, its version, a digest of its executable, its role and its start time. The role is joining, serving, active, standby, draining or retired. A copy that is frozen or cut off is marked as silent.
 
-For a copy built by an older release, the hub knows only the digest and the role. When the hub restarts, it forgets the copies that have ended.`,
+When the hub restarts, it forgets the copies that have ended.`,
 	},
 	"state set": {
 		short: "Change a value in a state",

@@ -18,8 +18,7 @@ type repairRequest struct {
 	filter     runFilter
 	noun       string // what is repaired, in the plural
 	alsoTakes  string // what a repetition takes beside the rest, as a clause
-	isStrict   bool   // a filter that matches nothing is an error; the verbs of earlier releases exit with 0
-	isDeletion bool   // so is a match that is skipped
+	isDeletion bool   // a match that is skipped is an error
 
 	IDs    []string `json:"ids,omitempty"`
 	All    bool     `json:"all,omitempty"`
@@ -76,7 +75,7 @@ func (a *app) runsTerminateCmd() *cobra.Command {
 }
 
 func (a *app) runsDeleteCmd() *cobra.Command {
-	c := a.repairCmd("delete [ID...] --reason WHY", record.RepairDelete, &repairRequest{isStrict: true, isDeletion: true})
+	c := a.repairCmd("delete [ID...] --reason WHY", record.RepairDelete, &repairRequest{isDeletion: true})
 	c.Flags().Lookup("reason").Usage = auditedReasonUsage
 	return c
 }
@@ -136,7 +135,7 @@ func (a *app) repair(ctx context.Context, action record.RepairAction, r *repairR
 		return err
 	}
 
-	// The routes for one run wait for the effect on a parked one, and older gateways have them too.
+	// The routes for one run wait for the effect on a parked one.
 	switch one := len(r.IDs) == 1 && !r.DryRun; {
 	case one && action == record.RepairCancel && r.Reason == "":
 		return a.sendRunOperation(ctx, runPath(r.IDs[0])+"/cancel", struct{}{}, r.IDs[0])
@@ -214,7 +213,7 @@ func (r *repairRequest) exitOf(end *repairEvent, advice string) error {
 		return command.Errorf(command.Failed, "%s\n%s", end.Error, advice)
 	case len(r.IDs) > 0 && end.Skipped > 0:
 		return command.Errorf(command.NeverRan, "%d of the %d %s were skipped", end.Skipped, end.Matched, r.noun)
-	case r.isStrict && end.Matched == 0 && !r.All:
+	case end.Matched == 0 && !r.All:
 		return command.Errorf(command.NeverRan, "no %s match: check the spelling of the filters", r.noun)
 	case r.isDeletion && end.Skipped > 0 && !r.DryRun:
 		return command.Errorf(command.Failed, "%d of the %d %s were skipped, and still have their data", end.Skipped, end.Matched, r.noun)

@@ -16,7 +16,7 @@ import (
 
 // taskRepairCmd returns the command that retries, cancels or deletes tasks.
 func (a *app) taskRepairCmd(action record.RepairAction) *cobra.Command {
-	r := repairRequest{noun: "tasks", isStrict: true, isDeletion: action == record.RepairDelete}
+	r := repairRequest{noun: "tasks", isDeletion: action == record.RepairDelete}
 	if action == record.RepairRetry {
 		r.alsoTakes = ", and with those that have failed again since"
 	}
@@ -43,7 +43,6 @@ func (a *app) taskRepairCmd(action record.RepairAction) *cobra.Command {
 				return err
 			}
 
-			// Older gateways have the routes for one task too.
 			if len(r.IDs) == 1 && !r.DryRun && r.Reason == "" {
 				return a.sendOperation(c.Context(), "POST", taskPath(args)+"/"+string(action), nil, "requested: `distgear tasks show %s %s` shows the outcome", args[0], args[1])
 			}

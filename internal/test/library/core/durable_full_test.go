@@ -10,23 +10,25 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit"
-	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
 // A run that is parked with a full journal can be cancelled: its current plan is undone, and it ends. A journal
-// fills in a cluster that is too old to fold it, and in a process that is alone at 131 MiB.
+// fills soonest in a process that is alone, at 131 MiB.
 func TestDurable_FullJournalIsCancelled(t *testing.T) {
 	testkit.Long(t, "it stores many megabytes")
+	if testkit.RaceDetector {
+		t.Skip("it takes minutes with -race; run it with:", testkit.Command(t))
+	}
 	t.Parallel()
 	for _, load := range []journalLoad{
-		{plans: 60, steps: 1, in: 30_000, out: 30_000},
-		{plans: 60, steps: 1, in: 30_000, out: 30_000, rollback: true},
-		{plans: 60, steps: 1, in: 60_000, rollback: true},  // a plan is refused
-		{plans: 1, steps: 90, out: 60_000, rollback: true}, // 2 MB of results are outstanding
-		{plans: 60, steps: 1, in: 60_000, impatient: true}, // a small entry comes right after the refused one
+		{plans: 90, steps: 1, in: 900_000, out: 900_000},
+		{plans: 90, steps: 1, in: 900_000, out: 900_000, rollback: true},
+		{plans: 170, steps: 1, in: 900_000, rollback: true},  // a plan is refused
+		{plans: 1, steps: 160, out: 900_000, rollback: true}, // results are outstanding
+		{plans: 170, steps: 1, in: 900_000, impatient: true}, // a small entry comes right after the refused one
 	} {
-		t.Run(fmt.Sprintf("hub/%+v", load), func(t *testing.T) { load.fillAndCancel(t, testcluster.New) })
+		t.Run(fmt.Sprintf("%+v", load), load.fillAndCancel)
 	}
 }
 
@@ -38,7 +40,7 @@ type journalLoad struct {
 	impatient    bool // the handler cancels each plan at once, and goes on
 }
 
-func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest.Nodes) *geartest.Cluster) {
+func (l journalLoad) fillAndCancel(t *testing.T) {
 	type item struct {
 		Plan, Step int
 		Padding    string
@@ -55,7 +57,7 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 			return nil
 		},
 	}
-	fill := &distgear.Event[int, int]{Name: "fill", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+	fill := &distgear.Event[int, int]{Name: "fill", Durable: true, KeepEffects: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
 		planCtx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		if l.impatient {
@@ -74,7 +76,7 @@ func (l journalLoad) fillAndCancel(t *testing.T, start func(testing.TB, geartest
 		}
 		return 0, ctx.Err()
 	}}
-	n := start(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
+	n := geartest.Alone(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{bill, fill} }}).Here()
 
 	f, err := fill.Raise(t.Context(), n, 0)
 	if err != nil {
