@@ -277,6 +277,11 @@ func (n *Node) offeredKinds() []string {
 				break
 			}
 		}
+		for _, kind := range n.api.OfferedKinds() {
+			if strings.HasPrefix(kind, nodeapi.SoleSubmitterPrefix) {
+				keys = append(keys, kind)
+			}
+		}
 		slices.Sort(keys)
 		return keys
 	}
