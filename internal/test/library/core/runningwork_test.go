@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -94,6 +95,12 @@ func taskStarter(durable bool) workStarter {
 // leaveDuring has n leave while it runs work, which begins when Leave has. The result waits for Leave.
 func leaveDuring(t *testing.T, n *distgear.Node, start workStarter, work func(context.Context) error) (awaitLeave func()) {
 	t.Helper()
+	return leaveDuringWith(t, n, nil, start, work)
+}
+
+// leaveDuringWith is leaveDuring for a Leave that must return want.
+func leaveDuringWith(t *testing.T, n *distgear.Node, want error, start workStarter, work func(context.Context) error) (awaitLeave func()) {
+	t.Helper()
 	running, leaving := make(chan struct{}), make(chan struct{})
 	err := start(t, n, func(ctx context.Context, _ string) (string, error) {
 		close(running)
@@ -121,7 +128,7 @@ func leaveDuring(t *testing.T, n *distgear.Node, start workStarter, work func(co
 
 	return func() {
 		t.Helper()
-		if err := <-left; err != nil {
+		if err := <-left; !errors.Is(err, want) || nodeapi.IgnoreDropped(err) != nil {
 			t.Error(err)
 		}
 	}
@@ -236,7 +243,7 @@ func TestRunningWork_OthersDoNotHoldLeave(t *testing.T) {
 		// The work of another node in the process is no running work of this one.
 		foreign := &action{Name: "foreign", Do: raiseAll}
 		neighbour := bubbled(t, foreign)
-		leaveDuring(t, n, workStarters["action"], func(context.Context) error {
+		leaveDuringWith(t, n, distgear.ErrDropped, workStarters["action"], func(context.Context) error { // the next tick is dropped
 			_, _ = raiseAll(t.Context(), "")
 			_, err := foreign.Call(t.Context(), neighbour, distgear.Any(), "")
 			return err
