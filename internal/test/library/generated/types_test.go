@@ -47,6 +47,7 @@ type (
 		Owner, Label string
 		Amount, Ref  int
 		Padding      string
+		_            struct{} `distgear:"dropped=Note"`
 	}
 	tagged struct {
 		Owner, Label  string
@@ -82,8 +83,10 @@ func (v value) value() value {
 func (added) from(v value) added { return added{v.Owner, v.Label, v.Amount, v.Ref, note, v.Padding, 0} }
 func (v added) value() value     { return value{v.Owner, v.Label, v.Amount, v.Ref, note, v.Padding} }
 
-func (removed) from(v value) removed { return removed{v.Owner, v.Label, v.Amount, v.Ref, v.Padding} }
-func (v removed) value() value       { return value{v.Owner, v.Label, v.Amount, v.Ref, note, v.Padding} }
+func (removed) from(v value) removed {
+	return removed{Owner: v.Owner, Label: v.Label, Amount: v.Amount, Ref: v.Ref, Padding: v.Padding}
+}
+func (v removed) value() value { return value{v.Owner, v.Label, v.Amount, v.Ref, note, v.Padding} }
 
 func (renamed) from(v value) renamed {
 	return renamed{v.Owner, v.Label, v.Amount, v.Ref, note, v.Padding}
