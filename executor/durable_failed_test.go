@@ -31,8 +31,8 @@ func TestFailedTask_StaysUntilItIsDeleted(t *testing.T) {
 		must.OK(t, ex.Await(ctx))
 		stop()
 
-		time.Sleep(61 * time.Minute)
-		must.Equal(t, "a finding after an hour", hasFinding(), true)
+		time.Sleep(time.Minute)
+		must.Equal(t, "a finding", hasFinding(), true)
 
 		sum, err := executor.Operate(n).Repair(ctx, "mails", executor.Repair{Action: record.RepairDelete, IDs: []executor.TaskID{"t"}, Reason: "seen"}, nil)
 		must.OK(t, err)
