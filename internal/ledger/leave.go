@@ -126,11 +126,22 @@ func (c *Client) unanswered() (takes int, quiet bool) {
 			continue
 		}
 		quiet = false
-		if w, isCall := r.(*call); r == (itemReturn{}) || isCall && w.movesItems {
+		if w, isCall := r.(*call); r == (itemReturn{}) || isCall && w.movesItems && !isKept(w.into) {
 			takes++
 		}
 	}
 	return takes, quiet
+}
+
+// A Claimer is a Collector for a take whose items the hub may keep until the node confirms them.
+type Claimer interface {
+	// IsKept reports whether the hub certainly does, so that the take loses nothing without its answer.
+	IsKept() bool
+}
+
+func isKept(into Collector) bool {
+	c, ok := into.(Claimer)
+	return ok && c.IsKept()
 }
 
 // movesItems reports whether items are lost if the session ends before op is answered.

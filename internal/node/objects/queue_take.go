@@ -22,6 +22,7 @@ import (
 type delivery struct {
 	obj       *ledger.Object
 	previewed []byte // the item that the node has decoded in advance, or nil
+	isKept    bool   // see IsKept
 
 	// code is Granted for a claim, Done if previewed was removed, and OK below proto.LevelStrict, where
 	// the hub does not keep the items.
@@ -62,6 +63,9 @@ func (d *delivery) Return(o *proto.Output) (ops []proto.Op, done bool) {
 	}
 	return nil, true
 }
+
+// IsKept implements ledger.Claimer.
+func (d *delivery) IsKept() bool { return d.isKept }
 
 func (d *delivery) item(i int) []byte {
 	start := 0
@@ -105,6 +109,7 @@ func takeOp(verb proto.Verb, limit int, wait bool) proto.Op {
 
 // request sends a take, and collects its answer in d. Its error is one of package ledger.
 func (q *QueueCore) request(ctx context.Context, op proto.Op, wait bool, d *delivery) error {
+	d.isKept = d.previewed == nil && q.Node.HasLevel(proto.LevelStrict)
 	if d.obj = q.object(); wait {
 		return d.obj.WaitInto(ctx, op, d)
 	}
