@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/record"
@@ -41,8 +42,8 @@ type Signal struct {
 	Value any
 
 	// ID, if it is not empty, makes the signal count once however often it is sent to the run: at most 200
-	// bytes, without spaces. A repeat succeeds even if the run has continued or ended, and its Value is ignored.
-	// The same ID with another Name fails with [ErrConflict].
+	// bytes, without spaces. A repeat succeeds even if the run has continued or ended.
+	// The same ID with another Name or Value fails with [ErrConflict].
 	//
 	// The hub remembers an ID for [Event.Retain] after its first use, and as long as the signal is pending.
 	ID string
@@ -73,7 +74,12 @@ func (s *Signal) message() (runlog.Message, error) {
 	case len(value) > durable.MaxSignal:
 		faults = append(faults, fmt.Errorf("%w: Signal.Value has %d bytes encoded, %d are allowed: pass large data by reference", fault.ErrSignalTooLarge, len(value), durable.MaxSignal))
 	}
-	return runlog.Message{Name: s.Name, Value: value, ID: s.ID}, errors.Join(faults...)
+
+	m := runlog.Message{Name: s.Name, Value: value, ID: s.ID}
+	if s.ID != "" && err == nil {
+		m.Sums = nodeapi.PlainSums(value, s.Value)
+	}
+	return m, errors.Join(faults...)
 }
 
 func (s Signal) apply(o *raiseOptions) {
@@ -88,6 +94,7 @@ func (s Signal) apply(o *raiseOptions) {
 	if m.ID == "" {
 		m.ID = durable.NewSignalID()
 	}
+	o.raising.SignalSums, m.Sums = m.Sums, ""
 	o.workflow, o.raising.Signal = "a Signal", string(runlog.AppendMessage(nil, &m))
 }
 
