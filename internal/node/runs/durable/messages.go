@@ -46,7 +46,7 @@ func (c *Client) sendMessage(ctx context.Context, id string, m *runlog.Message) 
 		sent := *m
 		sent.Value, sent.Sums = value, ""
 		if c.node.HasLevel(proto.LevelStrict) {
-			sent.Sums = c.node.HideSums(id+" "+m.ID, m.Sums)
+			sent.Sums = c.hideSums(id, m, m.Sums)
 		}
 		op := proto.Op{Verb: proto.VerbRunSignal, A: proto.SignalMessage, B: uint64(len(who)), Key: []byte(id), Val: runlog.AppendMessage([]byte(who), &sent)}
 		answer, err = c.do(ctx, id, op, true)

@@ -69,7 +69,15 @@ func (c *Client) hideSignalSums(r *RunSpec) {
 		return
 	}
 	m, _ := runlog.ParseMessage([]byte(r.Signal)) // the caller has encoded it
-	r.SignalSums = c.node.HideSums(r.ID+" "+m.ID, r.SignalSums)
+	r.SignalSums = c.hideSums(r.ID, &m, r.SignalSums)
+}
+
+// hideSums returns the checksums of a signal to a run as the ledger gets them.
+func (c *Client) hideSums(run string, m *runlog.Message, plain taskqueue.Sums) taskqueue.Sums {
+	if len(m.Value) == 0 { // nothing is encrypted, so a node without a key may send the signal too
+		return plain
+	}
+	return c.node.HideSums(run+" "+m.ID, plain)
 }
 
 // plainSum returns the checksum that the ledger would compute for a raise without keys.

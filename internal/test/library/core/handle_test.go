@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 // All attempts of a step's Do and its Undo have one step key. A plain call has none.
@@ -15,14 +16,14 @@ func TestStepKeyOf(t *testing.T) {
 		for _, step := range []string{"a", "do"} { // only one suffix is cut off
 			w.do(step, func(ctx context.Context, _ distgear.NodeName) (string, error) {
 				key := distgear.StepIdempotencyKey(ctx)
-				w.log("Do has " + key)
+				w.log("Do has " + testkit.Unmarked(key))
 				if step == "do" {
 					return "", errBoom
 				}
 				return key, nil
 			})
 			w.undo(step, func(ctx context.Context, _ distgear.Did[string, string]) error {
-				w.log("Undo has " + distgear.StepIdempotencyKey(ctx))
+				w.log("Undo has " + testkit.Unmarked(distgear.StepIdempotencyKey(ctx)))
 				return nil
 			})
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/test/testkit"
 )
 
 func TestLogger_LinesCarryRunAndStep(t *testing.T) {
@@ -61,7 +62,7 @@ func TestLogger_LinesCarryRunAndStep(t *testing.T) {
 		"undo app=x run=r/p/inner/do plan=q step=/mnt/data undo=true",
 		"do app=x task=t",
 	} {
-		if strings.Count(out.String(), "msg="+want+"\n") != 2 {
+		if strings.Count(testkit.Unmarked(out.String()), "msg="+want+"\n") != 2 {
 			t.Errorf("want twice: %s\n%s", want, &out)
 		}
 	}

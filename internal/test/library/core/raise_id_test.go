@@ -14,6 +14,7 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -126,10 +127,17 @@ func TestRaiseID_OneRunWhileViewsDiffer(t *testing.T) {
 		h.event = late
 		futures := make([]*distgear.Future[int64], 2)
 		var handling sync.WaitGroup
-		for i, n := range []*distgear.Node{joined, h.node(0)} {
+		for i, n := range []*distgear.Node{h.node(0), joined} {
 			handling.Go(func() { _ = n.Handle(late) })
-			synctest.Wait() // the node has the handler, but the hub may not know that
-			futures[i] = h.raise(n, "b", "")
+
+			// The node has the handler once its claim is granted. The hub does not know that yet.
+			for synctest.Wait(); ; time.Sleep(time.Millisecond) {
+				var err error
+				if futures[i], err = late.Raise(t.Context(), n, "", distgear.ID("b")); !errors.Is(err, distgear.ErrNoNode) {
+					must.OK(t, err)
+					break
+				}
+			}
 		}
 		h.wantOneRun(futures...)
 		handling.Wait()

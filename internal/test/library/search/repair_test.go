@@ -45,7 +45,7 @@ func (w *world) calls() string {
 func (w *world) call(ctx context.Context, name string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.log = append(w.log, distgear.IdempotencyKey(ctx))
+	w.log = append(w.log, testkit.Unmarked(distgear.IdempotencyKey(ctx)))
 	return w.failures[name]
 }
 

@@ -396,7 +396,7 @@ func TestRoundsHaveTheirOwnStepsAndChildren(t *testing.T) {
 		must.OK(t, err)
 
 		must.Equal(t, "the large input is intact", seen[0] == large, true)
-		must.Equal(t, "keys", strings.Join(seen[1:], " "), "r/1/key/do r/1/child/do r/@1/1/key/do r/@1/1/child/do r/@2/1/key/do r/@2/1/child/do")
+		must.Equal(t, "keys", testkit.Unmarked(strings.Join(seen[1:], " ")), "r/1/key/do r/1/child/do r/@1/1/key/do r/@1/1/child/do r/@2/1/key/do r/@2/1/child/do")
 	})
 }
 
