@@ -238,7 +238,7 @@ Each phase checks its result. The command fails if any check fails.`,
 		short: "Start a hub and its gateway",
 		long: `Runs a hub, which nodes connect to, and a gateway. When it is interrupted, it gives requests in flight 2 seconds to finish, and leaves the cluster.
 
-Nodes join by setting DISTGEAR_HUB to the first URL that the command prints. With --dir, shared data is stored on disk and survives a restart.
+Nodes join by setting DISTGEAR_HUB to the first URL that the command prints. Shared data is stored in --dir, by default in CLUSTER.distgear, and survives a restart. With --dir :memory: it ends with the hub. A hub on port 0 or with --peers has no default directory, and without one its nodes refuse durable work.
 
 For failover, run three hubs. Give each its own --name, --listen, --http, --route and --dir, and give all of them the three routes in --peers. Give nodes the comma-separated URLs of all three. If a hub has lost its directory or machine, restart it with the same name, and the others will bring it up to date.
 

@@ -91,7 +91,7 @@ export class Cluster {
   }
 
   async #startLoneHub(name) {
-    const args = ["hub", "--json", "--listen=127.0.0.1:0", "--http=127.0.0.1:0"];
+    const args = ["hub", "--json", "--dir=:memory:", "--listen=127.0.0.1:0", "--http=127.0.0.1:0"];
     return JSON.parse(await this.#spawn(name, "distgear", args, { DISTGEAR_TOKEN: "" }));
   }
 
