@@ -352,7 +352,7 @@ func (x *trial) draw(g *generator) {
 }
 
 func TestGenerated_ValuesArriveWholeOrAreRefused(t *testing.T) {
-	const carriers, perCluster = 27, 25
+	const carriers, perCluster = 28, 25
 	seed, trials, arrivals := testkit.Seed(t), testkit.Sized(perCluster, 10_000), map[string]int{}
 
 	for begin := 0; begin < trials && !t.Failed(); begin += perCluster {
