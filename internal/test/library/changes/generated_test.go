@@ -356,6 +356,9 @@ func TestGenerated_ValuesArriveWholeOrAreRefused(t *testing.T) {
 	seed, trials, arrivals := testkit.Seed(t), testkit.Sized(perCluster, 10_000), map[string]int{}
 
 	for begin := 0; begin < trials && !t.Failed(); begin += perCluster {
+		if begin > 0 && begin%500 == 0 {
+			t.Logf("%d values have arrived whole or were refused", begin)
+		}
 		inSite(t, func(t *testing.T, s *site) {
 			sender, reader, lone := s.join(), s.join(), s.network.Join(distgear.Config{Name: "lone"})
 			for i := begin; i < begin+perCluster; i++ {

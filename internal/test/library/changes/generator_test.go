@@ -69,7 +69,8 @@ func (g *generator) structure(depth int) *layout {
 
 func (g *generator) field(depth int) field {
 	g.lastID++
-	f := field{id: g.lastID, name: fmt.Sprint("F", g.lastID), layout: g.layout(depth)}
+	f := field{id: g.lastID, name: fmt.Sprint("F", g.lastID)}
+	f.layout = g.layout(depth)
 	switch g.IntN(30) {
 	case 0:
 		f.name = strings.ToLower(f.name)
