@@ -13,7 +13,7 @@ import (
 	"github.com/distgear/distgear"
 )
 
-// A quote has a fault that shows only in a cluster: cents is not exported, so it is not encoded.
+// A quote has a fault: cents is not exported, so it cannot be sent.
 type quote struct {
 	Item  string
 	cents int

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"errors"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -21,7 +22,7 @@ func TestQuote(t *testing.T) {
 	n := geartest.Alone(t, geartest.Nodes{Handlers: handling(getQuote), EncodeAll: true}).Here()
 
 	got, err := getQuote.Call(t.Context(), n, distgear.Any(), "lamp")
-	if err != nil || got.cents != 0 { // lost, as between two nodes: the field is not exported
+	if !errors.Is(err, distgear.ErrInvalid) { // refused, as between two nodes: the field is not exported
 		t.Errorf("got %+v, %v", got, err)
 	}
 }

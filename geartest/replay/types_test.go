@@ -33,13 +33,16 @@ func typedEvent[In, Result, Signal any]() distgear.Handler {
 
 func TestCheck_ChangedTypes(t *testing.T) {
 	type (
-		price    struct{ Amount, Tax int }
-		renamed  struct{ Cents, Tax int }
-		retyped  struct{ Amount string }
-		reduced  struct{ Amount int }
+		price   struct{ Amount, Tax int }
+		renamed struct{ Cents, Tax int }
+		retyped struct{ Amount string }
+		reduced struct {
+			_      struct{} `distgear:"dropped=Tax"`
+			Amount int
+		}
 		extended struct{ Amount, Tax, Tip int }
 		declared struct {
-			Cents int `distgear:"was=Amount"`
+			Cents int `distgear:"was=Amount,dropped=Tax"`
 		}
 	)
 
@@ -62,6 +65,7 @@ func TestCheck_ChangedTypes(t *testing.T) {
 		}{
 			{typedEvent[renamed, price, price](), "input", rename},
 			{typedEvent[retyped, price, price](), "input", retype},
+			{typedEvent[struct{ Amount int }, price, price](), "input", "Tax, which the type lacks"},
 			{typedEvent[price, renamed, price](), "result of step quote", rename},
 			{typedEvent[price, retyped, price](), "result of step quote", retype},
 			{typedEvent[price, price, renamed](), "signal price", rename},
