@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -64,7 +65,7 @@ func (o Of[T]) Read(data []byte) (T, *Change) {
 //go:noinline
 func readHeap[T any](data []byte, ti *typeInfo) (v T, change *Change) {
 	p := ti.at(unsafe.Pointer(&v))
-	if change = ti.change(data, p, ti.decodeDeep(data, p)); change.DecodeError() != nil {
+	if change = ti.change(data, p, ti.decodeDeep(data, p), false); change.DecodeError() != nil {
 		var zero T
 		return zero, change
 	}
@@ -95,7 +96,7 @@ func ReadAny(data []byte, v any) (*Change, error) {
 
 	p.Elem().SetZero()
 	v = ti.at(p.UnsafePointer())
-	change := ti.change(data, v, ti.decodeDeep(data, v))
+	change := ti.change(data, v, ti.decodeDeep(data, v), false)
 	if change.DecodeError() != nil {
 		p.Elem().SetZero()
 	}
@@ -124,7 +125,7 @@ func (ti *typeInfo) knowsAll(data []byte) bool {
 }
 
 // change compares a payload that is not empty with the type. It was decoded into the target of p, with the error err.
-func (ti *typeInfo) change(data []byte, p any, err error) *Change {
+func (ti *typeInfo) change(data []byte, p any, err error, lacksMarks bool) *Change {
 	if err != nil {
 		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: shortCause(err)}
 	}
@@ -132,7 +133,7 @@ func (ti *typeInfo) change(data []byte, p any, err error) *Change {
 		return nil
 	}
 
-	c := comparison{isCallers: IsCallers(data)}
+	c := comparison{isCallers: IsCallers(data), lacksMarks: lacksMarks}
 	if ti.risks.extraNames { // what a method derives from the fields is no field
 		var own comparison
 		again, _ := ti.appendRecovering(nil, p) // after an error no name is excused
@@ -188,8 +189,9 @@ type comparison struct {
 	places []*place
 	byPath map[string]*place
 
-	isCallers bool            // a person's decimals are meant to be rounded, and JSON decides between two spellings
-	derived   map[string]bool // paths that do not count as unknown
+	isCallers  bool            // a person's decimals are meant to be rounded, and JSON decides between two spellings
+	lacksMarks bool            // the value is the result of Of.JSON, which writes no setMark
+	derived    map[string]bool // paths that do not count as unknown
 
 	unknownPaths map[string]bool // also of those that are zero
 	distortion   string          // how decoding changes a part that the type has, if it does
@@ -202,6 +204,7 @@ type place struct {
 	present map[*shapeField]bool
 	unknown []string          // the names that the shape lacks and whose values are not zero
 	values  map[string][]byte // the first such value of each
+	zeros   map[string]bool   // the other names that the shape lacks, unless they are null
 }
 
 func (c *comparison) visit(s *shape, path string, value []byte) {
@@ -230,7 +233,7 @@ func (c *comparison) placeAt(s *shape, path string) *place {
 		if c.byPath == nil {
 			c.byPath = map[string]*place{}
 		}
-		p = &place{shape: s, present: map[*shapeField]bool{}, values: map[string][]byte{}}
+		p = &place{shape: s, present: map[*shapeField]bool{}, values: map[string][]byte{}, zeros: map[string]bool{}}
 		if path != "" {
 			p.prefix = path + "."
 		}
@@ -261,6 +264,8 @@ func (c *comparison) visitStruct(p *place, object []byte) {
 		c.unknownPaths[p.prefix+name] = true
 		if p.values[name] == nil && at.isSet(value) {
 			p.unknown, p.values[name] = append(p.unknown, name), value
+		} else if string(value) != "null" {
+			p.zeros[name] = true
 		}
 	}
 }
@@ -295,6 +300,13 @@ func (c *comparison) lostFields() (lost []lostField) {
 				}
 			}
 			lost = append(lost, l)
+		}
+
+		// Without a setMark, a zero may have been written by a pointer, which has been renamed since.
+		if i := slices.IndexFunc(missing, func(f *shapeField) bool { return mayLookZero(f.Type) && !f.MayOmit }); i >= 0 && c.lacksMarks {
+			for _, name := range slices.Sorted(maps.Keys(p.zeros)) {
+				lost = append(lost, lostField{name: name, path: p.prefix + name, replacements: []string{p.prefix + missing[i].Name}})
+			}
 		}
 	}
 	return lost

@@ -43,7 +43,7 @@ func bind[T any](generated reflect.Type) {
 
 // A trial sends one value of a generated type to readers that have another version of the type.
 type trial struct {
-	t                    *testing.T
+	t                    *testing.T // outside of the bubble, so that one failure does not end the series
 	name                 string
 	sender, reader, lone *distgear.Node
 	from, to             *layout
@@ -355,11 +355,11 @@ func TestGenerated_ValuesArriveWholeOrAreRefused(t *testing.T) {
 	const carriers, perCluster = 28, 25
 	seed, trials, arrivals := testkit.Seed(t), testkit.Sized(perCluster, 10_000), map[string]int{}
 
-	for begin := 0; begin < trials && !t.Failed(); begin += perCluster {
+	for begin := 0; begin < trials; begin += perCluster {
 		if begin > 0 && begin%500 == 0 {
-			t.Logf("%d values have arrived whole or were refused", begin)
+			t.Logf("%d values are done", begin)
 		}
-		inSite(t, func(t *testing.T, s *site) {
+		inSite(t, func(_ *testing.T, s *site) {
 			sender, reader, lone := s.join(), s.join(), s.network.Join(distgear.Config{Name: "lone"})
 			for i := begin; i < begin+perCluster; i++ {
 				x := &trial{t: t, name: fmt.Sprint("trial", i), sender: sender, reader: reader, lone: lone, arrived: map[string]bool{}}
@@ -368,7 +368,7 @@ func TestGenerated_ValuesArriveWholeOrAreRefused(t *testing.T) {
 				for _, through := range []func(context.Context){
 					x.throughCodec, x.throughMaps, x.throughQueuesAndTopics, x.throughSpaces, x.throughBlackboards, x.throughCalls, x.throughTasks, x.throughRuns,
 				} {
-					ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+					ctx, cancel := context.WithTimeout(s.t.Context(), 50*time.Millisecond)
 					through(ctx)
 					<-ctx.Done()
 					cancel()
