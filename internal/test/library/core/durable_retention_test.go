@@ -118,7 +118,7 @@ func TestRetention_AnEventSaysHowLong(t *testing.T) {
 			event  *distgear.Event[int, int]
 			amount int
 			kept   time.Duration
-		}{{usual, 1, day}, {usual, -1, 7 * day}, {brief, 1, time.Minute}, {brief, -1, time.Hour}} {
+		}{{usual, 1, day}, {brief, 1, time.Minute}, {brief, -1, time.Hour}} {
 			id := distgear.ID(fmt.Sprint("order-", i))
 			run := mustRaise(t, n, c.event, c.amount, id)
 			_, _ = resultOf(t, run)
@@ -130,6 +130,13 @@ func TestRetention_AnEventSaysHowLong(t *testing.T) {
 			testkit.Elapse(2 * time.Second)
 			next := int(payments.Load()) + 1
 			wantResult(t, mustRaise(t, n, c.event, 2, id), next)
+		}
+
+		failed := mustRaise(t, n, usual, -1)
+		_, _ = resultOf(t, failed)
+		testkit.Elapse(400 * day)
+		if _, err := usual.Find(t.Context(), n, failed.ID()); err != nil {
+			t.Errorf("a failed run without RetainFailed: %v", err)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -63,7 +64,7 @@ func sleepingADay(ctx context.Context, r *distgear.Run, _ string) error {
 }
 
 // settle lets the runs of a bubble do what they can without a timer.
-func settle() { time.Sleep(10 * time.Second) }
+func settle() { testkit.Elapse(10 * time.Second) }
 
 func repairRun(t *testing.T, n *distgear.Node, action record.RepairAction, id record.RunID) record.RepairSummary {
 	t.Helper()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -120,7 +121,7 @@ func TestLateSignal_LosesWhoeverIsRunning(t *testing.T) {
 		}),
 		"a slow branch": offerEvent(func(ctx context.Context, r *distgear.Run) (bool, error) {
 			return raceWithTimer(ctx, r, func(ctx context.Context) error {
-				time.Sleep(700 * time.Millisecond)
+				testkit.Elapse(700 * time.Millisecond)
 				return receiveAccept(r)(ctx)
 			})
 		}),
@@ -148,7 +149,7 @@ func TestLateSignal_LosesWhoeverIsRunning(t *testing.T) {
 				}
 				t.Run(fmt.Sprint(name, "/", absent, "/", after), func(t *testing.T) {
 					offering(t, absent, e, func(hub *distgear.Node) {
-						time.Sleep(after)
+						testkit.Elapse(after)
 						must.OK(t, hub.TellRun(context.Background(), "o", distgear.Signal{Name: "accept"}))
 					}, wantAccepted(after == inTime))
 				})
