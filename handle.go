@@ -209,7 +209,7 @@ func (n *Node) newOffer(kind string, h, wrapped Handler) *offer {
 		o.scope = n.newScope(observe.Event)
 		if e, ok := e.event().(durableEvent); ok {
 			o.durable, o.retention = e.durable(), e.retention()
-			o.retention.Kind, o.scope.Event, o.scope.DurableRun = kind, kind, o.durable
+			o.retention.Kind, o.scope.DurableRun = kind, o.durable
 			n.api.HasDurableEvents.CompareAndSwap(false, o.durable)
 		}
 	}

@@ -2,9 +2,9 @@ package distgear
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
@@ -76,20 +76,35 @@ func (n *Node) askOnce(ctx context.Context, id record.RunID, s *Signal, m runlog
 		return n.durableRuns.Ask(ctx, string(id), m)
 	}
 
-	var reply struct {
-		Node   string
-		Report wire.Report
-	}
-	encoded, err := n.signalOnce(ctx, "Node.AskRun", id, s, func(ctx context.Context) (_ []byte, err error) {
-		if reply.Node, reply.Report, err = n.durableRuns.Ask(ctx, string(id), m); err != nil {
-			return nil, err
-		}
-		return json.Marshal(reply)
+	encoded, err := n.signalOnce(ctx, "Node.AskRun", id, s, func(ctx context.Context) ([]byte, error) {
+		from, reply, failure := n.durableRuns.Ask(ctx, string(id), m)
+		return encodeReply(from, &reply), failure
 	})
-	if err == nil {
-		err = json.Unmarshal(encoded, &reply)
+	if err != nil {
+		return "", report, err
 	}
-	return reply.Node, reply.Report, err
+	node, report = decodeReply(encoded)
+	return node, report, nil
+}
+
+// encodeReply encodes the reply to a signal, and the node that has sent it, for the journal of the run that has asked.
+func encodeReply(node string, reply *wire.Report) []byte {
+	b := binenc.AppendBytes(binenc.AppendBytes([]byte{byte(reply.Outcome)}, node), reply.Payload)
+	if reply.Error != nil {
+		b = wire.AppendError(b, reply.Error)
+	}
+	return b
+}
+
+// decodeReply is the inverse of encodeReply.
+func decodeReply(b []byte) (node string, reply wire.Report) {
+	r := binenc.NewReader(b)
+	reply.Outcome, reply.Over = wire.Outcome(r.Byte()), true
+	node, reply.Payload = r.Text(), r.Bytes()
+	if rest := r.Rest(); len(rest) > 0 {
+		reply.Error, _ = wire.ParseError(rest) // nil reads as "unknown"
+	}
+	return node, reply
 }
 
 // signalOnce calls send, which sends s to a run, once for all calls of the durable handler of ctx.

@@ -16,9 +16,8 @@ type Scope struct {
 	Tracer    Tracer // nil if the node does not trace
 	Span      Span   // of the handler; nil without a Tracer
 
-	Node       any    // the *distgear.Node on which the handler runs
-	DurableRun bool   // the handler is that of a durable event
-	Event      string // the name of the event, if the handler is that of one
+	Node       any  // the *distgear.Node on which the handler runs
+	DurableRun bool // the handler is that of a durable event
 }
 
 type scopeKey struct{}

@@ -117,11 +117,14 @@ func TestRepeats_AChangeWithAnIDHappensOnce(t *testing.T) {
 	var w world
 	note, act := noting(&w), w.action("act")
 	desk := &distgear.Event[string, string]{Name: "desk", Durable: true, Retain: time.Minute, On: func(ctx context.Context, r *distgear.Run, _ string) (string, error) {
-		m, err := r.Receive(ctx, "told", "asked")
+		m, err := r.Receive(ctx, "told", "asked", "refused")
 		if err != nil {
 			return "", err
 		}
 		w.apply(context.Background(), m.Name)
+		if m.Name == "refused" {
+			return "", errors.Join(m.Fail(errGivenUp), r.Continue(""))
+		}
 		return "", errors.Join(m.Reply("reply"), r.Continue(""))
 	}}
 
@@ -136,6 +139,7 @@ func TestRepeats_AChangeWithAnIDHappensOnce(t *testing.T) {
 				n.AskRun(ctx, "desk", distgear.Signal{Name: "asked", ID: "2"}, &reply),
 			)
 			must.Equal(t, "the reply", reply, "reply")
+			must.Fail(t, n.AskRun(ctx, "desk", distgear.Signal{Name: "refused", ID: "3"}, nil), errGivenUp)
 
 			// A run with this ID begins later, and no replay must cancel it.
 			if err := n.CancelRun(ctx, "late"); !errors.Is(err, distgear.ErrNoRun) {
@@ -151,7 +155,7 @@ func TestRepeats_AChangeWithAnIDHappensOnce(t *testing.T) {
 
 		wantResult(t, f, "x")
 		w.sortEffects()
-		w.want(t, "act submitted", "asked", "raised", "told")
+		w.want(t, "act submitted", "asked", "raised", "refused", "told")
 		if state := must.FindRun(t, n, "late").State; state.Final() {
 			t.Errorf("the later run is %s", state)
 		}
