@@ -38,7 +38,7 @@ func TestDirectRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	startHub := func() *background {
-		hub := startBackground(t, nil, "distgear", "hub", "--listen", listen, "--http", gateway, "--ttl", "10m", "--rights", filepath.Join(dir, "rights.yaml"))
+		hub := startBackground(t, nil, "distgear", "hub", "--dir", ":memory:", "--listen", listen, "--http", gateway, "--ttl", "10m", "--rights", filepath.Join(dir, "rights.yaml"))
 		hub.await("\nledger ")
 		return hub
 	}

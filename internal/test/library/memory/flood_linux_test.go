@@ -336,7 +336,7 @@ func TestFlood_StaysWithinTheLimit(t *testing.T) {
 			if c.long {
 				testkit.Long(t, "it fills a hub")
 			}
-			cfg := hub.Config{Listen: testkit.FreeAddrs(t, 1)[0]}
+			cfg := hub.Config{Listen: testkit.FreeAddrs(t, 1)[0], Dir: hub.InMemory}
 			if c.dir {
 				cfg.Dir = t.TempDir()
 			}
