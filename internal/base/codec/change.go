@@ -217,7 +217,7 @@ func (c *comparison) visit(s *shape, path string, value []byte) {
 	case !s.isStruct:
 		n := 0
 		for _, element := range parts(value, 0) {
-			if n++; s.isArray && n > s.length && !isZeroJSON(element) {
+			if n++; s.isArray && n > s.length && string(element) != "null" { // a zero may be a pointer's
 				c.distortion = fmt.Sprintf("%s has more than the %d elements of its array", cmp.Or(path, "the value"), s.length)
 			}
 			c.visit(s.elem, path+"[]", element)
