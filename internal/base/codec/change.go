@@ -302,8 +302,8 @@ func (c *comparison) lostFields() (lost []lostField) {
 			lost = append(lost, l)
 		}
 
-		// Without a setMark, a zero may have been written by a pointer, which has been renamed since.
-		if i := slices.IndexFunc(missing, func(f *shapeField) bool { return mayLookZero(f.Type) && !f.MayOmit }); i >= 0 && c.lacksMarks {
+		// Without a setMark, a zero may be or contain a set pointer, in a field that has been renamed since.
+		if i := slices.IndexFunc(missing, func(f *shapeField) bool { return !f.MayOmit }); i >= 0 && c.lacksMarks {
 			for _, name := range slices.Sorted(maps.Keys(p.zeros)) {
 				lost = append(lost, lostField{name: name, path: p.prefix + name, replacements: []string{p.prefix + missing[i].Name}})
 			}

@@ -123,6 +123,13 @@ func TestRead_AfterAnEarlierReader(t *testing.T) {
 	}
 }
 
+func TestFromJSON_RenamedZeroMayBeSet(t *testing.T) {
+	_, c := codec.For[struct{ Limits struct{ Most *int } }]().FromJSON([]byte(`{"Bounds":{"Most":0}}`))
+	if err := c.RefusalIfKept(); !errors.Is(err, codec.ErrMisfit) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestRead_OtherKind(t *testing.T) {
 	for stored, want := range map[string]bool{`rtext`: true, `j7`: true, `j[1]`: true, `j {"Cents":"1"}`: false} {
 		if _, c := codec.For[inCents]().Read([]byte(stored)); c.Err == nil || c.OtherKind != want {
