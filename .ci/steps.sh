@@ -343,7 +343,7 @@ step_bulk() { # at whole length without -race: the tests of the bulky packages, 
 		tests=$(grep -lE 'testkit\.(Sized|Whole)' "$package"/*_test.go | xargs grep -hoE '^func Test\w+' | cut -c6- | paste -sd'|')
 		DISTGEAR_TESTS=whole go_test -run "^($tests)\$" "$package"
 	done
-	DISTGEAR_TESTS=whole go_test -run "$bulky_stored|$bulky_runs|^TestDurable_FullJournalIsCancelled_Alone\$" ./internal/test/compat $core ./internal/node/runs
+	DISTGEAR_TESTS=whole go_test -run "$bulky_stored|$bulky_runs|^TestDurable_FullJournalIsCancelled\$" ./internal/test/compat $core ./internal/node/runs
 	DISTGEAR_TESTS=whole go_test -p 1 -timeout 20m -run "$bulky_values" ./internal/test/library/{long,seal} # one at a time: each takes gigabytes
 }
 
