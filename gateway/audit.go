@@ -38,7 +38,7 @@ type auditRecord struct {
 	Reason  string    `json:"reason,omitempty"`
 	Status  int       `json:"status"`
 
-	ring auditRing
+	ring auditRing `json:"-"` // the record's map says which ring it is in
 }
 
 // An auditRing is what follows the names of a ring's map and counter.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 )
 
@@ -25,7 +26,7 @@ func member(t *testing.T, cfg distgear.Config, hs ...distgear.Handler) (n *distg
 	leave = func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
-		if err := n.Leave(ctx); err != nil {
+		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			t.Error(err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/record"
 )
@@ -35,7 +36,7 @@ func joined(t testing.TB, hs ...distgear.Handler) *distgear.Node {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
-		if err := n.Leave(ctx); err != nil {
+		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -319,8 +320,8 @@ func TestNode_Delayed(t *testing.T) {
 	ask(t, "POST", url+"/v1/runs/late/cancel", "").problem(t, 409, "conflict", "never ran")
 	resp := get(t, "GET", url+"/v1/runs/late/events", "")
 	defer resp.Body.Close()
-	if err := n.Leave(t.Context()); err != nil {
-		t.Error(err)
+	if err := n.Leave(t.Context()); !errors.Is(err, distgear.ErrDropped) {
+		t.Errorf("Leave drops the delayed run, and returns %v", err)
 	}
 	if body, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(body), "has left") || !strings.HasSuffix(string(body), `"state":"failed"}`+"\n\n") {
 		t.Errorf("%s, %v", body, err)

@@ -35,7 +35,7 @@ func TestHealth_Progress(t *testing.T) {
 		"no room":        {state{Name: "x", NoRoom: true, ArchivedBytes: 3 << 20}, "no-room: new durable runs and tasks are refused: the hub has no space to keep more that have ended; these take 3.0 MiB"},
 
 		"hung":            {state{Name: "x", Hung: 2, OldestHung: &tasks.Trouble{Kind: "a"}}, `hung: executor "x" has tasks that hang beyond their Timeout, and keep their slots: 2; the oldest is of "a"`},
-		"failed":          {state{Name: "x", LastFailed: failed(time.Hour, time.Minute, time.Second)}, `failed: executor "x" has tasks that have failed permanently in the last hour: 2; the latest is "t" of "a", 1s ago: "no\nway"`},
+		"failed":          {state{Name: "x", LastFailed: failed(time.Hour, time.Minute, time.Second)}, `failed: executor "x" has tasks that have failed permanently: 2; the latest is "t" of "a", 1s ago: "no\nway"`},
 		"failed long ago": {state{Name: "x", LastFailed: failed(time.Hour)}, ""},
 
 		"runs stand":    {state{Name: durableEvents, Backlogs: still(30_000)}, `backlog: durable runs of "a" do not move: 5 are ready, and no node has taken one for 30s`},

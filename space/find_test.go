@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -294,10 +296,20 @@ func TestAlone_LaneIsInvisible(t *testing.T) {
 		for range 1500 {
 			log.WriteString([]func() string{write, write, take, take, take, rare[r.IntN(len(rare))]}[r.IntN(6)]())
 		}
-		logs = append(logs, log.String())
+
+		// An error names an entry by its number.
+		logs = append(logs, regexp.MustCompile(`entry \d+`).ReplaceAllStringFunc(log.String(), func(entry string) string {
+			id, _ := strconv.ParseUint(strings.TrimPrefix(entry, "entry "), 10, 64)
+			return fmt.Sprint("entry ", space.ID(id)-first)
+		}))
 	})
 
 	if len(logs) == 2 && logs[0] != logs[1] {
-		t.Error("alone, the results differ from those of a cluster")
+		alone, together := strings.Split(logs[0], "\n"), strings.Split(logs[1], "\n")
+		at := 0
+		for at < min(len(alone), len(together))-1 && alone[at] == together[at] {
+			at++
+		}
+		t.Errorf("line %d of the results is\n%s\nalone, and in a cluster\n%s", at+1, alone[at], together[at])
 	}
 }

@@ -86,7 +86,7 @@ func serve(t testing.TB) (url, hub string) {
 		}
 		return last.Result()
 	}}
-	sign := &distgear.Event[string, string]{Name: "sign", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+	sign := &distgear.Event[string, string]{Name: "sign", Durable: true, KeepEffects: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
 		p := distgear.Plan{Name: "first", Rollback: true}
 		mk.Step(&p, distgear.Any(), in).Named("draft")
 		if err := r.Do(ctx, &p); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/distgear/distgear"
@@ -35,8 +36,13 @@ func TestClient_BehindAProxy(t *testing.T) {
 	defer proxy.Close()
 
 	cl := &client{base: proxy.URL + "/ops", getTimeout: defaultGetTimeout, http: proxy.Client()}
-	var rec record.Run
-	if err := cl.call(t.Context(), "GET", runPath("o1/1/inner/do"), nil, &rec); err != nil || rec.Event != "inner" {
+	var nested, rec record.Run
+	for nested, err = range n.SearchRuns(t.Context(), record.Query{Event: "inner"}) {
+		if err != nil || !strings.HasPrefix(string(nested.ID), "o1/1/inner") {
+			t.Fatalf("%+v, %v", nested, err)
+		}
+	}
+	if err := cl.call(t.Context(), "GET", runPath(string(nested.ID)), nil, &rec); err != nil || rec.Event != "inner" {
 		t.Fatalf("%+v, %v", rec, err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
 
@@ -51,6 +52,11 @@ func TestSignal_Misspelt(t *testing.T) {
 					t.Errorf("distgear runs signal %s: exit code %d, want %d and %q:\n%s", strings.Join(args, " "), code, want, says, &out)
 				}
 			}
+
+			// A node learns the type of a signal when a handler first decodes it.
+			first := must.Raise(t, n, order, 0)
+			must.OK(t, n.TellRun(t.Context(), first.ID(), distgear.Signal{Name: "paid", Value: payment{1}}))
+			must.Result(t, first)
 
 			for id, want := range map[string]int{"right": 3, "lenient": 0} {
 				f, err := order.Raise(t.Context(), n, 0, distgear.ID(id))

@@ -410,7 +410,7 @@ With --dir, the command serves the console itself until you interrupt it, and pr
 		short: "Check the hub, its ledger, the nodes and their work",
 		long: `Checks the cluster. It reports durability, replicas, standbys, versions and clocks, and how to fix each problem (✗). A note (·) describes something that may be intended, such as a single hub.
 
-It also reports stuck or parked runs, work without a handler or worker, a backlog that has not advanced for 30 s, hanging tasks, durable tasks that failed permanently in the last hour, and a hub without space for ended runs. A step that has waited less than 30 s for a worker is only a note.
+It also reports stuck or parked runs, work without a handler or worker, a backlog that has not advanced for 30 s, hanging tasks, durable tasks that failed permanently, runs that ended without taking a signal, and a hub without space for ended runs. A step that has waited less than 30 s for a worker is only a note.
 
 For the states of copies, it reports stuck locks, crash loops, a state without a copy or a standby, slow confirmations, and a state that only grows.
 

@@ -79,7 +79,7 @@ func TestSignal_RepliesStatusesAndRounds(t *testing.T) {
 	runs(command.Failed, "negative", "signal r add --wait 1m -- -1")
 	runs(command.Unknown, "has not replied after", "signal r unread --wait 10ms")
 	runs(command.Usage, "--input needs --raise", "signal r add 1 --input 2")
-	runs(command.Unknown, "has continued", "signal r next --wait 1m")
+	runs(command.Unknown, "has ended or continued", "signal r next --wait 1m")
 	testkit.Eventually(t, "the run waits in its next round", func() bool { return find().Round == 1 })
 	runs(command.OK, "round   1\nstatus  105", "show r")
 

@@ -1,11 +1,11 @@
-// Package compat holds DistGear to its two promises: what a release stored opens
-// whole in every later one, and what a program could name and do goes on working.
+// Package compat holds DistGear to its promise that what a release stored opens
+// whole in every later one.
 //
 // testdata has, for each format that a release has stored, the directory of a hub
 // that was filled by that release. The tests open a copy with the present code and
 // find all of it. A change of a stored format adds a directory, and never replaces one:
 //
-//	go test ./internal/test/compat -run TestStored -fill testdata/format-13.tgz
+//	go test ./internal/test/compat -run TestStored -fill testdata/format-14.tgz
 //
 // testdata/copies has the states of a woven server. Their test lies with that server's builds:
 //

@@ -44,7 +44,9 @@ func TestStored(t *testing.T) {
 			fillTransacted(t, w.node, "transacted-in-the-snapshot")
 			fillTiming(t, w.node, "timing-in-the-snapshot")
 			fillPaused(t, w.node, "paused-in-the-snapshot")
+			fillStrict(t, w.node, "strict-in-the-snapshot")
 			fill(t, w)
+			fillStrict(t, w.node, "strict-in-the-log")
 			fillPaused(t, w.node, "paused-in-the-log")
 			fillTiming(t, w.node, "timing-in-the-log")
 			fillTransacted(t, w.node, "transacted-in-the-log")
@@ -117,6 +119,10 @@ func TestStored(t *testing.T) {
 			if format >= 13 {
 				checkPaused(t, w.node, "paused-in-the-snapshot")
 				checkPaused(t, w.node, "paused-in-the-log")
+			}
+			if format >= 14 {
+				checkStrict(t, w.node, "strict-in-the-snapshot")
+				checkStrict(t, w.node, "strict-in-the-log")
 			}
 			check(t, w)
 		})

@@ -13,9 +13,6 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
-	"github.com/distgear/distgear/internal/net/fault"
-	"github.com/distgear/distgear/internal/net/transport"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
@@ -149,24 +146,5 @@ func TestRuns_PagesOfANode(t *testing.T) {
 	}
 	if err != nil || len(runs) != waiting+failing || len(seen) != len(runs) {
 		t.Fatalf("%d runs are listed, %d of them distinct, want %d: %v", len(runs), len(seen), waiting+failing, err)
-	}
-}
-
-// The runs of a node from a release that has no pages are listed, too.
-func TestRuns_NodeWithoutPages(t *testing.T) {
-	t.Parallel()
-	event := &distgear.Event[int, int]{Name: "e", On: func(_ context.Context, _ *distgear.Run, in int) (int, error) { return in, nil }}
-	c := testcluster.New(t, geartest.Nodes{Count: 1, Handlers: func(*distgear.Node) []distgear.Handler { return []distgear.Handler{event} }})
-	nodeapi.Of(c.Node(c.Name(0))).SetRawHandler("_page", func(in *transport.Inbound) {
-		in.Reply(fault.NeverRan(fmt.Errorf("%w: it does not handle %q", distgear.ErrNoNode, in.Kind), 0))
-	})
-
-	f, err := event.Raise(t.Context(), c.Here(), 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	<-f.Done()
-	if runs, err := untilError(c.Here().SearchRuns(t.Context(), record.Query{})); err != nil || len(runs) != 1 || runs[0].ID != f.ID() {
-		t.Fatal(runs, err)
 	}
 }

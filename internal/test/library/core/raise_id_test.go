@@ -131,7 +131,7 @@ func TestRaiseID_OneRunWhileViewsDiffer(t *testing.T) {
 			handling.Go(func() { _ = n.Handle(late) })
 
 			// The node has the handler once its claim is granted. The hub does not know that yet.
-			for synctest.Wait(); ; time.Sleep(time.Millisecond) {
+			for synctest.Wait(); ; testkit.Elapse(time.Millisecond) {
 				var err error
 				if futures[i], err = late.Raise(t.Context(), n, "", distgear.ID("b")); !errors.Is(err, distgear.ErrNoNode) {
 					must.OK(t, err)

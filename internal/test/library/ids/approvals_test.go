@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -34,7 +35,7 @@ var assistant = &distgear.Event[[]string, string]{Name: "assistant", Durable: tr
 
 func wantWait(t *testing.T, n *distgear.Node, want string) {
 	t.Helper()
-	time.Sleep(suspension)
+	testkit.Elapse(suspension)
 	must.Equal(t, "waits", strings.Join(must.FindRun(t, n, "a").Waits, ","), want)
 }
 

@@ -51,8 +51,8 @@ func wantConflict[In, Out any](t *testing.T, ex *executor.Executor, a *distgear.
 	must.Fail(t, err, distgear.ErrConflict, "another ID")
 }
 
-// withEachQueue runs body alone and in a cluster, with an executor that is durable and one that is not.
-func withEachQueue(t *testing.T, body func(t *testing.T, n *distgear.Node, cfg executor.Config)) {
+// withEachQueueInBubble runs body alone and in a cluster, with an executor that is durable and one that is not.
+func withEachQueueInBubble(t *testing.T, body func(t *testing.T, n *distgear.Node, cfg executor.Config)) {
 	for name, durable := range map[string]bool{"plain": false, "durable": true} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
@@ -63,7 +63,7 @@ func withEachQueue(t *testing.T, body func(t *testing.T, n *distgear.Node, cfg e
 }
 
 func TestTaskID_StandsForOneInput(t *testing.T) {
-	withEachQueue(t, func(t *testing.T, n *distgear.Node, cfg executor.Config) {
+	withEachQueueInBubble(t, func(t *testing.T, n *distgear.Node, cfg executor.Config) {
 		a, id := keyOf[invoice](), executor.ID("7")
 		ex := working(t, n, cfg, a)
 
@@ -134,7 +134,7 @@ func TestTaskID_IsRememberedForADayIfDurable(t *testing.T) {
 }
 
 func TestTaskID_ReusedWithAnotherInputHasAnotherKey(t *testing.T) {
-	withEachQueue(t, func(t *testing.T, n *distgear.Node, cfg executor.Config) {
+	withEachQueueInBubble(t, func(t *testing.T, n *distgear.Node, cfg executor.Config) {
 		a := &distgear.Action[string, string]{Name: "key", Do: func(ctx context.Context, _ string) (string, error) {
 			must.Equal(t, "CurrentID", executor.CurrentID(ctx), "order")
 			return distgear.IdempotencyKey(ctx), nil
@@ -154,7 +154,7 @@ func TestTaskID_ReusedWithAnotherInputHasAnotherKey(t *testing.T) {
 }
 
 func TestBatch_IsNeverForgottenSilently(t *testing.T) {
-	withEachQueue(t, func(t *testing.T, n *distgear.Node, cfg executor.Config) {
+	withEachQueueInBubble(t, func(t *testing.T, n *distgear.Node, cfg executor.Config) {
 		load := &distgear.Action[bool, bool]{Name: "load", Do: func(_ context.Context, good bool) (bool, error) {
 			if !good {
 				return false, errors.New("bad row")

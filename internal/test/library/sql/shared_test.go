@@ -96,7 +96,7 @@ func TestSharedTx_RefusedWorkChangesNothing(t *testing.T) {
 		ctx, counter := t.Context(), shared.NewCounter(n, "counter")
 		ex := executor.Config{Durable: true, Capacity: 3}.New(n, "jobs")
 		must.OK(t, ex.Pause(ctx, ""))
-		_, err := executor.Submit(ctx, ex, count, "a", executor.ID("taken"))
+		_, err := executor.Submit(ctx, ex, count, "", executor.ID("taken"))
 		must.OK(t, err)
 		large := strings.Repeat("x", 100_000)
 		_, err = measure.Raise(ctx, n, large, distgear.ID("taken"))
