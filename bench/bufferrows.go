@@ -66,7 +66,7 @@ func bufferAtHubTrial(sp spec, o options) (map[string]float64, error) {
 	address := at[0]
 
 	// The launcher waits for the hub to answer.
-	hub := exec.Command(tool, "hub", "--listen", address, "--http", "127.0.0.1:0")
+	hub := exec.Command(tool, "hub", "--dir", ":memory:", "--listen", address, "--http", "127.0.0.1:0")
 	hub.Dir, hub.Env = filepath.Join(o.programs.dir, "empty"), proc.CleanEnv()
 	if err := hub.Start(); err != nil {
 		return nil, err

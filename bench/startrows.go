@@ -85,7 +85,7 @@ func startOnWorkersTrial(sp spec, o options) (v map[string]float64, err error) {
 		return nil, err
 	}
 
-	commands := [][]string{{"hub", "--listen", address, "--http", "127.0.0.1:0"}}
+	commands := [][]string{{"hub", "--dir", ":memory:", "--listen", address, "--http", "127.0.0.1:0"}}
 	for i := range sp.Count {
 		commands = append(commands, []string{"worker", "--hub", address, "--run", "start", "--dir", filepath.Join(caches, strconv.Itoa(i))})
 	}

@@ -76,7 +76,7 @@ func startSite(o options, l layout) (s *site, err error) {
 	hub, gateway, door := addresses[0], addresses[1], addresses[2]
 	s.hubAddress = hub
 
-	s.hub = command(nil, o.distgear, "hub", "--listen", hub, "--http", gateway)
+	s.hub = command(nil, o.distgear, "hub", "--dir", ":memory:", "--listen", hub, "--http", gateway)
 	s.hub.Stderr = nil
 	if err := s.hub.Start(); err != nil {
 		return s, err

@@ -249,8 +249,8 @@ func (b *buyer) setLimit(ctx context.Context, in purchase) (string, error) {
 
 // refuse refuses, unless somebody has decided.
 func (b *buyer) refuse(ctx context.Context, r *distgear.Run, id string) (bool, error) {
-	//distgear:accept effect only the first decision counts, so a repetition changes nothing
-	err := r.Node().ApproveRun(ctx, record.RunID(id), decision, record.Approval{By: "nobody", Reason: "in time"})
+	// Only the first decision counts, so a repetition changes nothing.
+	err := r.Node().ApproveRun(distgear.Repeatable(ctx), record.RunID(id), decision, record.Approval{By: "nobody", Reason: "in time"})
 	if errors.Is(err, distgear.ErrNoRun) || errors.Is(err, distgear.ErrInvalid) || errors.Is(err, distgear.ErrConflict) {
 		return false, nil // it has ended, or is decided
 	}

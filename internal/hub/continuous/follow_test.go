@@ -465,7 +465,7 @@ func TestRights_BackupAndNothingElse(t *testing.T) {
 	const backupToken, nodeToken = "the-token-of-the-backup", "the-token-of-the-nodes"
 	rights := filepath.Join(t.TempDir(), "rights.yaml")
 	must.OK(t, os.WriteFile(rights, []byte("backup: {may: backup, token: "+backupToken+"}\nnodes: {may: join, nodes: '*', token: "+nodeToken+"}\n"), 0o600))
-	h, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Token: "secret", Rights: rights, TTL: testkit.TTL, Logger: quiet()})
+	h, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: hub.InMemory, Token: "secret", Rights: rights, TTL: testkit.TTL, Logger: quiet()})
 	must.OK(t, err)
 	t.Cleanup(h.Close)
 

@@ -2,6 +2,7 @@ package continuous_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -47,7 +48,7 @@ func within(t *testing.T) context.Context {
 // startHub starts a single hub. Without dir it keeps its log in memory.
 func startHub(t *testing.T, dir string) *hub.Hub {
 	t.Helper()
-	h, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: dir, TTL: testkit.TTL, Logger: quiet()})
+	h, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: cmp.Or(dir, hub.InMemory), TTL: testkit.TTL, Logger: quiet()})
 	must.OK(t, err)
 	t.Cleanup(h.Close)
 	return h
