@@ -1,6 +1,7 @@
 package continuous_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -89,7 +90,7 @@ func TestRestore_WorkIsPaused(t *testing.T) {
 
 	// The restored hub must lose the first hub's node.
 	start := func(dir string) *hub.Hub {
-		h, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: dir, TTL: testkit.ShortTTL, Logger: quiet()})
+		h, err := hub.Start(within(t), hub.Config{Listen: "127.0.0.1:0", Dir: cmp.Or(dir, hub.InMemory), TTL: testkit.ShortTTL, Logger: quiet()})
 		must.OK(t, err)
 		t.Cleanup(h.Close)
 		return h

@@ -37,7 +37,7 @@ func TestClient_BehindAProxy(t *testing.T) {
 
 	cl := &client{base: proxy.URL + "/ops", getTimeout: defaultGetTimeout, http: proxy.Client()}
 	var nested, rec record.Run
-	for nested, err = range n.SearchRuns(t.Context(), record.Query{Event: "inner"}) {
+	for nested, err = range n.SearchRuns(t.Context(), record.Query{Events: []string{"inner"}}) {
 		if err != nil || !strings.HasPrefix(string(nested.ID), "o1/1/inner") {
 			t.Fatalf("%+v, %v", nested, err)
 		}

@@ -126,11 +126,6 @@ func areUnrelated(a, b Traits, company vote) bool {
 		origin = agrees
 	}
 
-	// One release of a program may both rename a type and change its fields.
-	if origin == agrees && company != differs {
-		return false
-	}
-
 	shape := compareTrait(a.Shape, b.Shape)
 	if shape == agrees && a.Type == "" && b.Type == "" { // that both take a string says nothing
 		shape = abstains

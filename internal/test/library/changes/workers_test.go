@@ -29,8 +29,12 @@ func paying(s *site) *distgear.Event[price, struct{}] {
 func TestStep_GoesToAWorkerThatFits(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		s.join(paying(s), noting[renamed](s, "pay")) // an idle owner prefers itself
-		s.join(noting[retyped](s, "pay"))
-		s.join(noting[price](s, "pay"))
+
+		// Releases that differ in both the name and the fields of a type look like unrelated programs.
+		changed, fitting := noting[retyped](s, "pay"), noting[price](s, "pay")
+		changed.SharesName, fitting.SharesName = true, true
+		s.join(changed)
+		s.join(fitting)
 		must.Raise(t, s.hub, paying(s), price{1250, 7}, distgear.ID("a"))
 		s.await("a", record.Waiting)
 		s.wantEffects("pay {1250 7}")
