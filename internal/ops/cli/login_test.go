@@ -56,7 +56,7 @@ func TestLogin(t *testing.T) {
 	expect("audit --reads", "", command.OK, "GET /v1/states/shop\n")
 	expect("objects --token the-token-of-an-observer", "", command.OK, "values are omitted")
 	expect("audit --token the-token-of-an-observer", "", command.NeverRan, `does not allow "olga" to look`)
-	expect("token prometheus --may metrics", "", command.OK, "upgrade all hubs")
+	expect("token prometheus --may metrics", "", command.OK, "may: metrics")
 	expect("whoami --tls viewer --gateway "+startSecuredHub(t), "", command.OK, "viewer may")
 
 	expect("logout", "", command.OK, "")
