@@ -372,7 +372,10 @@ func many(t *testing.T, p *pool) {
 		t.Fatal(err)
 	}
 	n := 0
-	for f := range executor.AsCompleted(ctx, fs...) {
+	for f, err := range executor.AsCompleted(ctx, fs...) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		if _, err := f.Wait(ctx); err != nil {
 			t.Error(err)
 		}

@@ -161,7 +161,7 @@ func (g *memoryGuard) step() {
 		g.collectedAt = time.Now()
 	}
 
-	g.report(srv, before.stage, limit)
+	g.report(before.stage, limit)
 	g.judgeBacklog()
 	if srv.multiHub && max(g.ownPressure(), pressureBefore) != proto.MemoryAmple {
 		message := append(binary.LittleEndian.AppendUint64(nil, g.id), byte(g.ownPressure()))
@@ -259,7 +259,7 @@ const memoryRemedy = "give the hub more memory, or free some: `distgear objects`
 	"`distgear state drop`, or POST /v1/transactions to take items and delete keys"
 
 // report updates the hub's problem, and logs when the stage has changed.
-func (g *memoryGuard) report(srv *ledgerServer, before memoryStage, limit int64) {
+func (g *memoryGuard) report(before memoryStage, limit int64) {
 	h, stage := g.hub, g.gauge.stage
 	if stage == memoryFine {
 		if before != memoryFine {
@@ -270,10 +270,10 @@ func (g *memoryGuard) report(srv *ledgerServer, before memoryStage, limit int64)
 	}
 
 	var effect string
-	switch {
-	case stage == memoryWarned:
+	switch stage {
+	case memoryWarned:
 		effect = fmt.Sprintf("at %d %% it will refuse to store more", stageBegins[memoryShort])
-	case stage == memoryShort:
+	case memoryShort:
 		effect = "it refuses to store more, except for work that it has accepted"
 	default:
 		effect = "it refuses to store more, even for work that it has accepted"

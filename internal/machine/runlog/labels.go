@@ -29,7 +29,10 @@ const ScheduleLabel = "schedule"
 
 // A run has the label UntakenLabel, with the value UntakenValue, while it has ended with signals that it has not taken
 // and that nobody has acknowledged.
-const UntakenLabel, UntakenValue = "distgear:signals", "untaken"
+const (
+	UntakenLabel = "distgear:signals"
+	UntakenValue = "untaken"
+)
 
 // CheckLabel returns the faults of a label. The value may be empty.
 func CheckLabel(name, value string) error {

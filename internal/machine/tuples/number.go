@@ -21,9 +21,6 @@ import (
 // before the next higher one. Its exponent and digits follow. No step takes more time than reading the text.
 
 const (
-	// roundedKeyLen is the length of a result of appendNumberKey.
-	roundedKeyLen = 10
-
 	// maxPatternExponent limits the numbers of patterns, so that they differ from all with farExponent.
 	maxPatternExponent = 1_000_000_000_000_000
 

@@ -54,7 +54,7 @@ func (d *Drops) Err() error {
 
 // IgnoreDropped returns an error of Leave without its ErrDropped. A test may end while work waits.
 func IgnoreDropped(err error) error {
-	joined, ok := err.(interface{ Unwrap() []error }) //nolint:errorlint // Leave joins its errors at the top
+	joined, ok := err.(interface{ Unwrap() []error }) // Leave joins its errors at the top
 	if !ok {
 		return err
 	}

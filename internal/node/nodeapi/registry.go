@@ -71,7 +71,7 @@ func (n *Node) SetRawHandler(kind string, f func(*transport.Inbound)) {
 	g.rawHandlers.Store(&m)
 }
 
-// SoleSubmitterPrefix, followed by an executor's name, is the kind by which a node claims that executor's limits. Unlike
+// SoleSubmitterPrefix and an executor's name form the kind by which a node claims that executor's limits. Unlike
 // other kinds it stays while the node drains, because its tasks still run.
 const SoleSubmitterPrefix = "_sole:"
 

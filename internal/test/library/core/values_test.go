@@ -129,7 +129,7 @@ func (c counted) MarshalText() ([]byte, error) {
 }
 
 type (
-	cents    struct{ amount int64 }
+	cents    struct{ amount int64 } //nolint:unused // the type is refused for this field
 	endpoint struct {
 		*url.URL
 		Weight int

@@ -107,7 +107,7 @@ func (p *program) newAction(name string) *distgear.Action[string, string] {
 		retries = 1
 	}
 
-	return &distgear.Action[string, string]{Name: name, Queue: time.Minute, Retries: retries, Do: func(_ context.Context, id string) (string, error) {
+	return &distgear.Action[string, string]{Name: name, QueueTimeout: time.Minute, Retries: retries, Do: func(_ context.Context, id string) (string, error) {
 		p.record(name+"-ran", id)
 		return id, nil
 	}}
