@@ -89,9 +89,12 @@ func checkStrict(t *testing.T, n *distgear.Node, name string) {
 	w := handleStrict(t, n, name)
 	failing, asking := record.RunID(name+"-failing"), record.RunID(name+"-asking")
 
-	testkit.Eventually(t, "the failed run is parked", func() bool { return must.FindRun(t, n, failing).State == record.Parked })
-	_, err := n.RepairRuns(ctx, record.Repair{Action: record.RepairRollback, IDs: []record.RunID{failing}}, nil)
-	must.OK(t, err)
+	// Each handler that joins gets to try the parked run, and a repair skips the run meanwhile.
+	testkit.Eventually(t, "the rollback of the parked run is accepted", func() bool {
+		sum, err := n.RepairRuns(ctx, record.Repair{Action: record.RepairRollback, IDs: []record.RunID{failing}}, nil)
+		must.OK(t, err)
+		return sum.Done == 1
+	})
 	must.Equal(t, "the undone input", testkit.Receive(t, "the undo", w.undone), "lamp")
 
 	must.Fail(t, n.TellRun(ctx, asking, distgear.Signal{Name: "note", Value: 2, ID: "note"}), distgear.ErrConflict)
