@@ -130,6 +130,13 @@ describe("console", () => {
   });
 
   scenario("an approval and a signal are given, and audited", async () => {
+    // A worker learns the type of a signal when a run first decodes it.
+    await cluster.raise("refund", "earlier");
+    await cluster.api("runs/earlier/approve", { name: "payout", approved: true });
+    await cluster.api("runs/earlier/signal", { name: "paid", value: 1 });
+    await open("runs/earlier");
+    await seeState("ok");
+
     await cluster.raise("refund", "approved");
     await open("runs/approved");
     await operate("Approve", { reason: "within budget" });
