@@ -90,10 +90,10 @@ func checkStrict(t *testing.T, n *distgear.Node, name string) {
 	failing, asking := record.RunID(name+"-failing"), record.RunID(name+"-asking")
 
 	// Each handler that joins gets to try the parked run, and a repair skips the run meanwhile.
-	testkit.Eventually(t, "the rollback of the parked run is accepted", func() bool {
-		sum, err := n.RepairRuns(ctx, record.Repair{Action: record.RepairRollback, IDs: []record.RunID{failing}}, nil)
+	testkit.Eventually(t, "the parked run is rolled back", func() bool {
+		_, err := n.RepairRuns(ctx, record.Repair{Action: record.RepairRollback, IDs: []record.RunID{failing}}, nil)
 		must.OK(t, err)
-		return sum.Done == 1
+		return len(w.undone) > 0
 	})
 	must.Equal(t, "the undone input", testkit.Receive(t, "the undo", w.undone), "lamp")
 
