@@ -201,6 +201,10 @@ func (ds *durableState) checkPlanPairs(m *journal.CurrentPlan) error {
 		if ds.stopErr == nil && !ds.run.cancelled {
 			ds.unit.Add(&journal.Record{Kind: journal.Planned, Plan: ds.planCount, Shape: pair.current})
 			ds.planCount++
+
+			inserted := PlanFromJournal(&journal.PlanHistory{Shape: pair.current})
+			inserted.SetKeys(ds.run.KeyPrefix())
+			ds.markKeys(inserted)
 		}
 		return ds.parkForWrongPair(what, adoptAgain)
 	}

@@ -337,6 +337,7 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 	}
 
 	// Adopt the new shape: journal the translated records, and replay these instead.
+	before := x.Shape.Steps
 	x.Shape, x.NextAttempt, x.Records = recs[0].Shape, recs[0].Number, nil
 	x.AdoptedAt = ds.run.host.Clock().UnixNano()
 	for i := range recs {
@@ -358,6 +359,12 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 	}
 	p.Name = x.Shape.Name
 	p.SetKeys(ds.run.KeyPrefix())
+
+	// A recorded step keeps its key, even one without a mark.
+	added := slices.DeleteFunc(slices.Clone(p.Steps), func(s *Step) bool {
+		return slices.ContainsFunc(before, func(old journal.Step) bool { return old.Name == s.Name })
+	})
+	ds.markKeys(&Plan{Name: p.Name, Steps: added})
 	return nil
 }
 

@@ -3,6 +3,7 @@ package situations
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -162,6 +163,57 @@ func TestAdoption_CostsOneReplay(t *testing.T) {
 				wantState(t, n, f.ID(), record.OK)
 				must.Equal(t, "steps", len(w.list()), turns+2)
 			}, e, think)
+		})
+	}
+}
+
+// The ID is raised again with another input, after the hub has forgotten it.
+func TestAdoption_AnAddedStepHasTheMarkOfTheInput(t *testing.T) {
+	for name, parks := range map[string]int{"in a plan": 1, "after a wrong pair": 2} {
+		t.Run(name, func(t *testing.T) {
+			var w world
+			var isChanged atomic.Bool
+			charge := w.action("charge")
+			e := &distgear.Event[string, string]{Name: "order", Durable: true, Retain: time.Minute, On: func(ctx context.Context, r *distgear.Run, in string) (_ string, err error) {
+				p := distgear.Plan{Name: "p"}
+				slow.Step(&p, distgear.Any(), "1s")
+				switch {
+				case parks == 1 && isChanged.Load():
+					charge.Step(&p, distgear.Any(), "fee of "+in)
+				case parks == 2 && isChanged.Load():
+					_, err = charge.Run(ctx, r, distgear.Any(), "fee of "+in)
+				}
+				if err == nil {
+					if parks == 1 {
+						err = r.Do(ctx, &p)
+					} else {
+						_, err = charge.Run(ctx, r, distgear.Any(), in)
+					}
+				}
+				if err != nil {
+					return "", err
+				}
+				return "", r.Sleep(ctx, time.Hour)
+			}}
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				for _, in := range []string{"a", "b"} {
+					isChanged.Store(false)
+					must.Raise(t, n, e, in, distgear.ID("o"))
+					time.Sleep(time.Minute)
+					isChanged.Store(true)
+					time.Sleep(2 * time.Hour)
+					for range parks {
+						wantState(t, n, "o", record.Parked)
+						_ = n.AdoptRun(t.Context(), "o") // the state shows the result
+						time.Sleep(10 * time.Second)
+					}
+					time.Sleep(2 * time.Hour)
+					if !slices.Contains(w.list(), "charge fee of "+in) {
+						t.Errorf("the fee of %s is missing in %q", in, w.list())
+					}
+				}
+			}, e, charge, slow)
 		})
 	}
 }
