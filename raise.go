@@ -286,6 +286,7 @@ type pendingRaise[Out any] struct {
 	reported atomic.Bool      // the final report has arrived
 
 	fromRunningWork bool // see Node.isRunningWork
+	isOfDurableRun  bool // the handler of a durable run has made the future
 
 	sharedWith *pendingRaise[Out] // see Share; nil for most
 
@@ -299,6 +300,7 @@ type pendingRaise[Out any] struct {
 // reportWaitersOf has the future of a durable run report its waiters to the node's client for such
 // runs, if Leave would wait for the caller with ctx.
 func (r *pendingRaise[Out]) reportWaitersOf(ctx context.Context) {
+	r.isOfDurableRun = runner.HasHolder(ctx)
 	if r.node.endpoint != nil && r.node.holdsLeave(ctx) {
 		r.waiters = &durableWaiters{r.node.durableRuns, string(r.id), r.kind, runner.CommandOf(ctx)}
 	}
@@ -324,7 +326,7 @@ func (r *pendingRaise[Out]) RunEnded(node string, rep wire.Report) {
 // Share implements durable.FutureSharer. Two raises share a future only if both report their waiters to Leave, or
 // neither does.
 func (r *pendingRaise[Out]) Share(earlier durable.OutcomeReceiver) bool {
-	if other, ok := earlier.(*pendingRaise[Out]); ok && (r.waiters == nil) == (other.waiters == nil) {
+	if other, ok := earlier.(*pendingRaise[Out]); ok && (r.waiters == nil) == (other.waiters == nil) && r.isOfDurableRun == other.isOfDurableRun {
 		r.sharedWith = other
 	}
 	return r.sharedWith != nil
@@ -336,6 +338,15 @@ func (r *pendingRaise[Out]) RunJoined(id string) {
 	if w, ok := r.waiters.(*durableWaiters); ok {
 		w.id = id
 	}
+}
+
+// IsDurable implements durable.Caller.
+func (r *pendingRaise[Out]) IsDurable() bool { return r.isOfDurableRun }
+
+// StopWaiting implements durable.Caller.
+func (r *pendingRaise[Out]) StopWaiting(why error) {
+	var none Out
+	r.resolve(none, why)
 }
 
 // NodeLeft implements durable.OutcomeReceiver.

@@ -15,7 +15,7 @@ import (
 // Repeatable declares that the calls with the returned context may be repeated.
 //
 // The handler of a durable event is called again whenever its run resumes. So a change with its context, such as
-// [Action.Call] or a write to a shared map, fails with [ErrInvalid] unless the run's journal can record it. Use Repeatable
+// [Action.Call] or a write to a shared map, parks the run unless its journal can record the change. Use Repeatable
 // where a repetition does no harm, as for an action that only reads:
 //
 //	price, err := quote.Call(distgear.Repeatable(ctx), r.Node(), distgear.Any(), item)

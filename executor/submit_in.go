@@ -55,6 +55,10 @@ func (e *core) submitInto(ctx context.Context, tx distgear.Tx, j *tasks.Job) err
 		return fmt.Errorf("%w: the executor belongs to another node than the transaction", distgear.ErrInvalid)
 	}
 
+	if err := e.api.BeforeChange(ctx, "executor.SubmitIn", useStep); err != nil {
+		return err
+	}
+
 	w, err := tasks.Note(e.api, e.queue, e.name, j)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // Marks protect a table only while all its forwarders use one ledger. So a table belongs to the ledger that has
@@ -67,6 +68,10 @@ func (f *forwarder) adopt(ctx context.Context, o *owner) error {
 // its backup is lost. If the database was restored, the rows that wait may have been forwarded before, and their work
 // runs again unless its ID is still known. So first submit or delete what you must.
 func (o *Outbox) TakeOver(ctx context.Context) error {
+	if err := o.node.RefuseRepeat(ctx, "Outbox.TakeOver", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	f := &forwarder{node: o.node, table: o.table, store: newMarkStore(o.node)} // the running forwarder belongs to another goroutine
 	defer f.store.transactions.Close()
 

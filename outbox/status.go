@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // Status describes the committed rows of an outbox.
@@ -68,6 +69,10 @@ func (o *Outbox) Refused(ctx context.Context) ([]Refusal, error) {
 // Retry makes a refused row wait again. It returns [distgear.ErrInvalid] if no refused row has the number. The
 // forwarder of another Outbox may take 10 s to find the row.
 func (o *Outbox) Retry(ctx context.Context, row int64) error {
+	if err := o.node.RefuseRepeat(ctx, "Outbox.Retry", nodeapi.UseAction); err != nil {
+		return err
+	}
+
 	err := o.changeRefused(ctx, `UPDATE {rows} SET state = 'waiting', reason = ''{renumber}`, row)
 	if o.forwarder != nil {
 		o.forwarder.retried.Store(true)
@@ -78,6 +83,9 @@ func (o *Outbox) Retry(ctx context.Context, row int64) error {
 
 // Discard deletes a refused row. It returns [distgear.ErrInvalid] if no refused row has the number.
 func (o *Outbox) Discard(ctx context.Context, row int64) error {
+	if err := o.node.RefuseRepeat(ctx, "Outbox.Discard", nodeapi.UseAction); err != nil {
+		return err
+	}
 	return o.changeRefused(ctx, `DELETE FROM {rows}`, row)
 }
 

@@ -12,8 +12,8 @@ type Holder interface {
 	// when all that the handler has seen is stored. If that fails, it ends the handler's context and returns why.
 	BeforeEffect() error
 
-	// RefuseRepeat returns the error for a change that each replay of the handler would repeat. It returns nil if no
-	// replay can follow.
+	// RefuseRepeat stops the handler at a change that each replay would repeat, and returns the error for it. It returns
+	// nil if no replay can follow.
 	RefuseRepeat(reason string) error
 
 	// ChangeOnce calls change and journals its result, or returns the result that the journal has for kind and identity.
@@ -39,6 +39,12 @@ func GuardOf(ctx context.Context) Holder {
 		return *h
 	}
 	return nil
+}
+
+// HasHolder reports whether the command that ctx belongs to has a Holder.
+func HasHolder(ctx context.Context) bool {
+	c := CommandOf(ctx)
+	return c != nil && c.holder.Load() != nil
 }
 
 // BeforeEffect calls the Holder of the command that ctx belongs to, if there is one.

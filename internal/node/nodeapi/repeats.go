@@ -12,33 +12,24 @@ import (
 // UseAction is the usual advice of RefuseRepeat.
 const UseAction = "move it into an action, and write `out, err := action.Run(ctx, r, distgear.Any(), in)`"
 
-// IsGuarded reports whether ctx is that of a durable event's handler, whose changes must be journaled or refused. A node
-// without durable events does not look at ctx.
-func (n *Node) IsGuarded(ctx context.Context) bool {
-	return n.HasDurableEvents.Load() && runner.GuardOf(ctx) != nil
-}
-
-// RefuseRepeat returns an error if ctx is that of a durable event's handler, which would make a change again in each
-// replay. method names the change, and advice has the line to write instead.
-func (n *Node) RefuseRepeat(ctx context.Context, method, advice string) error {
-	if !n.HasDurableEvents.Load() {
-		return nil
-	}
-	return refuseRepeat(ctx, method, advice)
-}
+// IsGuarded reports whether ctx is that of a durable event's handler, whose changes must be journaled or refused. The
+// handler may be that of another node in this process.
+func (*Node) IsGuarded(ctx context.Context) bool { return runner.GuardOf(ctx) != nil }
 
 // BeforeChange is RefuseRepeat, followed by BeforeEffect.
 func (n *Node) BeforeChange(ctx context.Context, method, advice string) error {
-	if !n.HasDurableEvents.Load() {
+	if !runner.HasHolder(ctx) {
 		return nil
 	}
-	if err := refuseRepeat(ctx, method, advice); err != nil {
+	if err := n.RefuseRepeat(ctx, method, advice); err != nil {
 		return err
 	}
 	return runner.BeforeEffect(ctx)
 }
 
-func refuseRepeat(ctx context.Context, method, advice string) error {
+// RefuseRepeat parks the run and returns an error if ctx is that of a durable event's handler, which would make a change
+// again in each replay. method names the change, and advice has the line to write instead.
+func (*Node) RefuseRepeat(ctx context.Context, method, advice string) error {
 	guard := runner.GuardOf(ctx)
 	if guard == nil {
 		return nil
@@ -63,10 +54,5 @@ func ChangeOnce(ctx context.Context, method string, identity []any, change func(
 	})
 }
 
-// BeforeEffect is runner.BeforeEffect. A node without durable events does not look at ctx.
-func (n *Node) BeforeEffect(ctx context.Context) error {
-	if !n.HasDurableEvents.Load() {
-		return nil
-	}
-	return runner.BeforeEffect(ctx)
-}
+// BeforeEffect is runner.BeforeEffect.
+func (*Node) BeforeEffect(ctx context.Context) error { return runner.BeforeEffect(ctx) }

@@ -44,6 +44,7 @@ type durableState struct {
 	hasOwnEffects  bool                // the handler has made a call that the journal does not record
 	hasEarlyResult bool                // the handler has got a result that is not stored yet: see mayReturnEarly
 	hasMisfit      bool                // the handler has read a value that does not fit its type
+	refusal        error               // the first change that the handler of a cancelled run was refused
 	refused        map[string]refusals // by goroutine; see enterCall
 	flushTimer     *time.Timer         // see flushSoon; nil unless it runs
 
@@ -252,6 +253,8 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 	if release == nil || release.Reason != journal.Parked { // the handler may have claimed a plan that it does not fit
 		ds.markExact()
 		ds.journalOpenWaits()
+	} else if ds.past != nil && !ds.resumed { // or the journal would count as that of an earlier release
+		ds.markExact()
 	}
 	if !ds.unit.Empty() {
 		e.Unit = ds.unit.Bytes(ds.run.host.Clock().UnixNano()) // nodes' clocks differ
@@ -599,6 +602,7 @@ func (r *Run) endDurable(e *runEnd) error {
 	ds.awaitRecordedCalls(e.err)
 	r.resumePassedOverPlans()
 	r.undoUnclaimedPlans(e)
+	r.reportRefusal(e)
 	if err := ds.checkAllClaimed(e.err); err != nil {
 		return err
 	}

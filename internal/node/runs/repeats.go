@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -13,23 +14,42 @@ import (
 // has an ID, the journal keeps its result. The ID alone would not do, because the ledger may forget it before the run's
 // last replay. It only covers the moment between the change and its record. Any other change is refused.
 
-// RefuseRepeat implements runner.Holder. It locks the run.
+// RefuseRepeat implements runner.Holder. It parks the run: with an error alone, a handler could skip the change and
+// succeed, or fail and roll back. It locks the run.
 func (ds *durableState) RefuseRepeat(reason string) error {
-	ds.run.mu.Lock()
-	switch {
-	case errors.Is(ds.stopErr, errEnded): // no replay follows
-		ds.run.mu.Unlock()
+	r := ds.run
+	r.mu.Lock()
+	if ds.released && ds.awaitStored() == nil || errors.Is(ds.stopErr, errEnded) { // the run has ended, so no replay follows
+		r.mu.Unlock()
 		return nil
-	case ds.resumed && !ds.past.RefusesRepeats() && !ds.run.cancelled:
-		// An earlier release has let this run make the change. An error would now fail the run, and roll it back.
-		_ = ds.parkForOtherVersion(fmt.Sprintf("the handler has another shape than the journal of run %s allows: %s", ds.run.id, reason))
 	}
-	ds.run.mu.Unlock()
 
-	if err := ds.cancelIfStopped(); err != nil {
-		return err
+	refusal := fmt.Errorf("%w: %s", fault.ErrInvalid, reason)
+	switch {
+	case ds.stopErr != nil:
+		r.mu.Unlock()
+		return ds.cancelIfStopped()
+	case r.cancelled: // it must be able to end with the programs that there are
+		ds.refusal = cmp.Or(ds.refusal, refusal)
+	case ds.resumed && !ds.past.RefusesRepeats(): // by these words, a node of the release that has begun the run resumes it
+		_ = ds.parkForOtherVersion(fmt.Sprintf("the handler has another shape than the journal of run %s allows: %s", r.id, reason))
+	default:
+		_ = ds.parkForOtherVersion(journal.ChangeRefused + reason)
 	}
-	return fmt.Errorf("%w: %s", fault.ErrInvalid, reason)
+	r.mu.Unlock()
+
+	r.host.Log.Error("a change in a durable handler is refused", "event", r.event, "run", r.id, "why", reason)
+	return cmp.Or(ds.cancelIfStopped(), refusal)
+}
+
+// reportRefusal makes the end of a cancelled run name the change that its handler was refused. It locks the run.
+func (r *Run) reportRefusal(e *runEnd) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if refusal := r.durable.refusal; refusal != nil && !errors.Is(e.err, refusal) {
+		e.out, e.err = nil, fmt.Errorf("%w; %w", cmp.Or(e.err, fault.ErrCancelled), refusal)
+		e.outcome = fault.Report(e.err).Outcome
+	}
 }
 
 // The first byte of the recorded result of a change.

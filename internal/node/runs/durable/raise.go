@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -20,6 +21,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
 // RunSpec describes a run to be raised.
@@ -96,6 +98,14 @@ type OutcomeReceiver interface {
 type FutureSharer interface {
 	// Share reports whether the receiver has taken over the future of an earlier one. It must not block.
 	Share(earlier OutcomeReceiver) bool
+}
+
+// A Caller is an OutcomeReceiver that can stop waiting for a run that has not ended. Its methods must not block.
+type Caller interface {
+	// IsDurable reports whether the handler of a durable run waits. It keeps waiting, because an error could fail its run.
+	IsDurable() bool
+	// StopWaiting is called instead of the methods of OutcomeReceiver.
+	StopWaiting(why error)
 }
 
 // A JoinReceiver is an OutcomeReceiver that wants to know the run's ID if that is not the one of its raise. RunJoined
@@ -379,8 +389,14 @@ func (w *runWatch) end(node string, rep wire.Report) {
 // handleFinished ends the watches of a run that has ended.
 func (c *Client) handleFinished(o *proto.Output) error {
 	e, err := taskqueue.ParseEndNotice(o.Val)
-	if err != nil || e.State == taskqueue.Parked { // a parked run may still go on
+	if err != nil {
 		return err
+	}
+	if e.State == taskqueue.Parked { // the run may still continue
+		if reason := c.node.Keys.OpenText(e.Reason); strings.HasPrefix(reason, journal.ChangeRefused) {
+			c.Background(func(ctx context.Context) { c.reportRefusedChange(ctx, e.ID) })
+		}
+		return nil
 	}
 	node, rep := reportOf(&e)
 
@@ -393,6 +409,26 @@ func (c *Client) handleFinished(o *proto.Output) error {
 		}
 	}
 	return nil
+}
+
+// reportRefusedChange ends the waits of callers for a run that is parked until its handler is fixed, and for the root
+// of that run. A developer's first test would otherwise hang without a message.
+func (c *Client) reportRefusedChange(ctx context.Context, id string) {
+	v, err := c.Inspect(ctx, id) // the ledger's notice has only the beginning of the reason
+	if err != nil || v.State != taskqueue.Parked {
+		return
+	}
+	parked := fmt.Errorf("%w: run %s is parked, and resumes after a deploy: %s", fault.ErrUnknown, id, ParkedReason(&v))
+	root, _, _ := strings.Cut(id, "/")
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range slices.Concat(c.watches[id], c.watches[root]) {
+		if caller, ok := w.receiver.(Caller); ok && w.state == watchAccepted && !caller.IsDurable() {
+			c.callbacks.push(func() { caller.StopWaiting(parked) })
+			w.remove()
+		}
+	}
 }
 
 // handleRefusal ends the watches of a run that the ledger can never accept.

@@ -30,6 +30,9 @@ const newerJournal = "written by a newer version"
 // NoWorkerFits begins the reason of a run that is parked because all workers have refused a value of a step.
 const NoWorkerFits = "no worker fits step"
 
+// ChangeRefused begins the reason of a run that is parked because each replay would repeat a change of its handler.
+const ChangeRefused = "its handler must be fixed: "
+
 // NeedsOtherVersion reports whether the reason why a run is parked, which may be truncated, is that
 // another version of the handler wrote its journal, or has to begin it.
 func NeedsOtherVersion(reason string) bool {
@@ -41,6 +44,7 @@ func NeedsOtherVersion(reason string) bool {
 		"was raised by version",
 		"does not fit its type", // codec.ErrMisfit
 		NoWorkerFits,
+		ChangeRefused,
 		newerJournal,
 	} {
 		if strings.Contains(reason, part) {

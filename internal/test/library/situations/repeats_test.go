@@ -4,6 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"path"
+	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,8 +19,11 @@ import (
 	"github.com/distgear/distgear/blackboard"
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/txwork"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/outbox"
 	"github.com/distgear/distgear/record"
 	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
@@ -29,87 +38,294 @@ func lastOf(results ...any) error {
 	return err
 }
 
+// refusal is in the message for each change that a durable handler is refused.
+const refusal = "pass `distgear.Repeatable(ctx)`"
+
+// wantRefusal waits for a run, which must be parked for a change of its handler.
+func wantRefusal(t *testing.T, f *distgear.Future[string], what string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if _, err := f.Wait(ctx); !errors.Is(err, distgear.ErrUnknown) || !strings.Contains(err.Error(), refusal) {
+		t.Errorf("after %s, Wait returns %v", what, err)
+	}
+}
+
+// harmlessCalls has the functions of api.txt that a durable handler may call with its context, by the reason.
+var harmlessCalls = map[string]string{
+	"the run journals it": `distgear.Action.Run distgear.Event.Run distgear.Event.RaiseFrom distgear.Run.* distgear.Node.CancelRun distgear.Node.TerminateRun`,
+	"it only reads or waits": `distgear.Event.Find distgear.Future.Wait distgear.Node.CheckInput distgear.Node.CheckSignal distgear.Node.EncryptionKeys
+		distgear.Node.FindRun distgear.Node.Members distgear.Node.Pauses distgear.Node.Ready distgear.Node.SearchRuns distgear.Node.Watch distgear.Node.WatchRun
+		blackboard.Board.Snapshot blackboard.Board.Trace blackboard.Board.View blackboard.Board.Wait blackboard.Board.Why blackboard.List
+		executor.Executor.Await executor.Executor.AwaitBatch executor.Executor.Schedules executor.Executor.Stats executor.Future.Wait executor.Ops.List
+		executor.Ops.Schedule executor.Ops.Schedules executor.Ops.Task executor.Ops.Tasks executor.AsCompleted executor.Find lifecycle.*
+		outbox.Outbox.Refused outbox.Outbox.Status schedule.Find schedule.List
+		shared.*.Load shared.*.LoadLatest shared.*.All shared.*.Len shared.*.Wait shared.*.Watch* shared.Map.TTL shared.Queue.Peek shared.Latch.Missing
+		shared.Once.Done shared.Election.Leader shared.Election.Observe shared.Subscription.Next shared.Topic.Subscribe shared.Cycles shared.Doctor
+		shared.Locks shared.Messages shared.Objects shared.Quarantines shared.Queues shared.SearchKeys shared.Sessions shared.Values
+		space.Space.Count space.Space.First space.Space.List space.Space.*Read space.Space.Watch space.Spaces`,
+	"it concerns only the context": `distgear.*IdempotencyKey distgear.*Progress distgear.Logger distgear.Repeatable distgear.WithKey audit.*
+		executor.CurrentID executor.Progress`,
+	"the handler holds it only until it returns": `shared.*.Do shared.RWMutex.DoRead shared.*.*Lock shared.Semaphore.*Acquire shared.Election.*Campaign`,
+	"a repetition changes nothing":               `shared.Latch.CountDown distgear.Node.ResealRuns`,
+	"the claim itself is refused":                `shared.Claim.* space.Claim.*`,
+	"it starts or stops a part of the process": `distgear.Join distgear.Node.Leave distgear.*.Serve executor.Executor.Work outbox.Open outbox.Config.Open
+		outbox.Outbox.Close gateway.* hub.* geartest.* replay.*`,
+}
+
+// functionsWithContext returns the functions of api.txt that take a context, as PACKAGE.NAME or PACKAGE.TYPE.NAME.
+func functionsWithContext(t *testing.T) (names []string) {
+	api, err := os.ReadFile("../../../../api.txt")
+	must.OK(t, err)
+	declaration := regexp.MustCompile(`(?m)^pkg (\w+), func (?:\(\w+ \*?(\w+)[^)]*\) )?(\w+)(?:\[[^(]*\])?\(ctx context`)
+	for _, m := range declaration.FindAllStringSubmatch(string(api), -1) {
+		names = append(names, strings.ReplaceAll(strings.Join(m[1:], "."), "..", "."))
+	}
+	return names
+}
+
+func isHarmless(function string) bool {
+	for _, patterns := range harmlessCalls {
+		for pattern := range strings.FieldsSeq(patterns) {
+			if ok, _ := path.Match(pattern, function); ok {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// callWithZeros calls a method with ctx, and with zero values for its other parameters.
+func callWithZeros(ctx context.Context, method reflect.Value) {
+	args := []reflect.Value{reflect.ValueOf(ctx)}
+	for i := 1; i < method.Type().NumIn(); i++ {
+		if i < method.Type().NumIn()-1 || !method.Type().IsVariadic() {
+			args = append(args, reflect.Zero(method.Type().In(i)))
+		}
+	}
+	method.Call(args)
+}
+
+// anySink stands for an SQL transaction, whose commit DistGear does not see.
+type anySink struct {
+	txwork.Sink
+	node *nodeapi.Node
+}
+
+func (s anySink) Node() *nodeapi.Node { return s.node }
+
+type sqlTx struct{ sink anySink }
+
+func (tx sqlTx) Sink() txwork.Sink { return tx.sink }
+
+// The objects belong to a second node, which has no durable event.
 func TestRepeats_AChangeOutsideTheRunIsRefused(t *testing.T) {
 	type entry struct{ N int }
 
-	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
 		var w world
-		n := start(geartest.Nodes{})
+		owner, n := start(geartest.Nodes{}), start(geartest.Nodes{})
 		note, act := noting(&w), w.action("act")
 		plain := &distgear.Event[string, string]{Name: "plain", On: note.On}
 		jobs, volatile := executor.Config{Durable: true}.New(n, "jobs"), executor.Config{}.New(n, "volatile")
-		m, q, c := shared.NewMap[string, int](n, "m"), shared.NewQueue[int](n, "q", 0), shared.NewCounter(n, "c")
-		s, topic := space.New[entry](n, "s"), shared.NewTopic[int](n, "t")
-		must.OK(t, errors.Join(m.Store(t.Context(), "k", 1), q.Put(t.Context(), 1), lastOf(s.Write(t.Context(), entry{1}))))
+		m, q, s := shared.NewMap[string, int](n, "m"), shared.NewQueue[int](n, "q", 0), space.New[entry](n, "s")
+		tx, board := sqlTx{anySink{node: nodeapi.Of(n)}}, blackboard.New(n, "b")
+		store := func(tx *shared.Tx) { m.In(tx).Store("k", 3) }
 
-		changes := func(ctx context.Context) map[string]error {
-			return map[string]error{
-				"Call":                       lastOf(act.Call(ctx, n, distgear.Any(), "x")),
-				"Send":                       act.Send(ctx, n, distgear.Any(), "x"),
-				"Raise":                      lastOf(note.Raise(ctx, n, "x")),
-				"Raise that is not durable":  lastOf(plain.Raise(ctx, n, "x", distgear.ID("p"))),
-				"Raise with a signal":        lastOf(note.Raise(ctx, n, "x", distgear.ID("s"), distgear.Signal{Name: "s"})),
-				"Submit":                     lastOf(executor.Submit(ctx, jobs, act, "x")),
-				"Submit that is not durable": lastOf(executor.Submit(ctx, volatile, act, "x", executor.ID("v"))),
-				"InvokeAll":                  lastOf(executor.InvokeAll(ctx, jobs, act, "x")),
-				"TellRun":                    n.TellRun(ctx, "other", distgear.Signal{Name: "s"}),
-				"AskRun":                     n.AskRun(ctx, "other", distgear.Signal{Name: "s"}, nil),
-				"RetryRun":                   n.RetryRun(ctx, "other"),
-				"ForkRun":                    lastOf(n.ForkRun(ctx, "other", "", nil)),
-				"Store":                      m.Store(ctx, "k", 2),
-				"Compute":                    lastOf(m.Compute(ctx, "k", func(old int, _ bool) (int, bool) { return old + 1, true })),
-				"Delete":                     lastOf(m.Delete(ctx, "k")),
-				"Destroy":                    m.Destroy(ctx),
-				"Add":                        lastOf(c.Add(ctx, 1)),
-				"Put":                        q.Put(ctx, 2),
-				"Take":                       lastOf(q.Take(ctx)),
-				"Publish":                    lastOf(topic.Publish(ctx, 1)),
-				"Write":                      lastOf(s.Write(ctx, entry{2})),
-				"TryTake":                    lastOf(s.TryTake(ctx)),
-				"Claim":                      lastOf(s.Claim(ctx, time.Minute)),
-				"Atomically":                 shared.Atomically(ctx, n, func(tx *shared.Tx) error { m.In(tx).Store("k", 3); return nil }),
-				"Update":                     blackboard.New(n, "b").Update(ctx, func(*blackboard.Tx) error { return nil }),
-				"Remove":                     schedule.Remove(ctx, n, "daily"),
-				"Pause":                      jobs.Pause(ctx, ""),
+		// These have no receiver, or check their arguments first. The text after a space names a variant.
+		changes := map[string]func(ctx context.Context) any{
+			"distgear.Action.Call":             func(ctx context.Context) any { return lastOf(act.Call(ctx, n, distgear.Any(), "x")) },
+			"distgear.Action.Send":             func(ctx context.Context) any { return act.Send(ctx, n, distgear.Any(), "x") },
+			"distgear.Event.Raise":             func(ctx context.Context) any { return lastOf(note.Raise(ctx, n, "x")) },
+			"distgear.Event.Raise not durable": func(ctx context.Context) any { return lastOf(plain.Raise(ctx, n, "x", distgear.ID("p"))) },
+			"distgear.Event.Raise signal": func(ctx context.Context) any {
+				return lastOf(note.Raise(ctx, n, "x", distgear.ID("s"), distgear.Signal{Name: "s"}))
+			},
+			"distgear.Event.RaiseIn": func(ctx context.Context) any { return lastOf(note.RaiseIn(ctx, tx, "x")) },
+			"distgear.Node.TellRun":  func(ctx context.Context) any { return n.TellRun(ctx, "other", distgear.Signal{Name: "s"}) },
+			"distgear.Node.AskRun":   func(ctx context.Context) any { return n.AskRun(ctx, "other", distgear.Signal{Name: "s"}, nil) },
+			"executor.Submit":        func(ctx context.Context) any { return lastOf(executor.Submit(ctx, jobs, act, "x")) },
+			"executor.Submit not durable": func(ctx context.Context) any {
+				return lastOf(executor.Submit(ctx, volatile, act, "x", executor.ID("v")))
+			},
+			"executor.SubmitIn":  func(ctx context.Context) any { return lastOf(executor.SubmitIn(ctx, tx, jobs, act, "x")) },
+			"executor.InvokeAll": func(ctx context.Context) any { return lastOf(executor.InvokeAll(ctx, jobs, act, "x")) },
+			"executor.InvokeAny": func(ctx context.Context) any { return lastOf(executor.InvokeAny(ctx, jobs, act, "x")) },
+			"executor.Map": func(ctx context.Context) any {
+				return maps.Collect(executor.Map(ctx, jobs, act, slices.Values([]string{"x"})))
+			},
+			"executor.Every": func(ctx context.Context) any { return executor.Every(ctx, jobs, "s", "@daily", act, "x") },
+			"executor.Ops.Submit": func(ctx context.Context) any {
+				return lastOf(executor.Operate(n).Submit(ctx, "jobs", executor.Named{Action: "act"}, true))
+			},
+			"schedule.EveryWith": func(ctx context.Context) any {
+				return schedule.EveryWith(ctx, n, "s", "@daily", note, "x", schedule.Config{})
+			},
+			"schedule.Pause":  func(ctx context.Context) any { return schedule.Pause(ctx, n, "s") },
+			"schedule.Resume": func(ctx context.Context) any { return schedule.Resume(ctx, n, "s") },
+			"schedule.Remove": func(ctx context.Context) any { return schedule.Remove(ctx, n, "s") },
+			"schedule.Run":    func(ctx context.Context) any { return lastOf(schedule.Run(ctx, n, "s")) },
+			"shared.Atomically": func(ctx context.Context) any {
+				return shared.Atomically(ctx, n, func(tx *shared.Tx) error { store(tx); return nil })
+			},
+			"shared.Commit": func(ctx context.Context) any { return shared.Commit(ctx, n, store) },
+			"shared.CommitJSON": func(ctx context.Context) any {
+				return lastOf(shared.CommitJSON(ctx, n, []byte(`{"then": [{"do": "store", "map": "m", "key": "k", "value": 1}]}`)))
+			},
+			"shared.LiftQuarantine":   func(ctx context.Context) any { return shared.LiftQuarantine(ctx, n, 1) },
+			"shared.PurgeQueue":       func(ctx context.Context) any { return lastOf(shared.PurgeQueue(ctx, n, "q", shared.Purge{}, nil)) },
+			"blackboard.Board.Update": func(ctx context.Context) any { return board.Update(ctx, func(*blackboard.Tx) error { return nil }) },
+		}
+		receivers := map[string]any{
+			"distgear.Node": n, "executor.Executor": jobs, "executor.Ops": executor.Operate(n), "blackboard.Board": board, "outbox.Outbox": new(outbox.Outbox),
+			"shared.Map": m, "shared.Queue": q, "space.Space": s, "shared.Counter": shared.NewCounter(n, "c"), "shared.Topic": shared.NewTopic[int](n, "t"),
+			"shared.Barrier": shared.NewBarrier(n, "barrier", 2), "shared.Election": shared.NewElection(n, "e"), "shared.WaitGroup": shared.NewWaitGroup(n, "g"),
+			"shared.Latch": shared.NewLatch(n, "l", 2), "shared.Mutex": shared.NewMutex(n, "lock"), "shared.RWMutex": shared.NewRWMutex(n, "rw"),
+			"shared.Once": shared.NewOnce(n, "o"), "shared.Semaphore": shared.NewSemaphore(n, "permits", 1),
+		}
+		for _, name := range functionsWithContext(t) {
+			dot := strings.LastIndex(name, ".")
+			switch receiver := receivers[name[:dot]]; {
+			case changes[name] != nil, isHarmless(name):
+			case receiver == nil:
+				t.Errorf("%s takes a context: add it to harmlessCalls, or call it here", name)
+			default:
+				if method := reflect.ValueOf(receiver).MethodByName(name[dot+1:]); method.IsValid() {
+					changes[name] = func(ctx context.Context) any { callWithZeros(ctx, method); return nil }
+				}
 			}
 		}
-		harmless := func(ctx context.Context) error {
-			add := func(ctx context.Context) error { return lastOf(c.Add(ctx, 1)) }
-			return errors.Join(
-				lastOf(m.Load(ctx, "k")), lastOf(q.Peek(ctx)), lastOf(s.TryRead(ctx)), lastOf(c.Load(ctx)),
+
+		e := &distgear.Event[string, string]{Name: "careless", Durable: true, On: func(ctx context.Context, _ *distgear.Run, name string) (string, error) {
+			derived, cancel := context.WithCancel(ctx)
+			defer cancel()
+			changes[name](derived)
+			return "done", nil
+		}}
+		must.OK(t, errors.Join(owner.Handle(e), n.Handle(plain, act)))
+		for name := range changes {
+			f := must.Raise(t, owner, e, name)
+			wantRefusal(t, f, name)
+			wantParked(t, owner, f.ID(), refusal)
+		}
+		w.want(t)
+	})
+}
+
+func TestRepeats_HarmlessCallsPass(t *testing.T) {
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+		var w world
+		n, act := start(geartest.Nodes{}), w.action("act")
+		m, c := shared.NewMap[string, int](n, "m"), shared.NewCounter(n, "c")
+		step := &distgear.Action[string, string]{Name: "step", Do: func(ctx context.Context, in string) (string, error) { return act.Call(ctx, n, distgear.Any(), in) }}
+
+		e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+			return "done", errors.Join(
+				lastOf(m.Load(ctx, "k")), lastOf(shared.NewQueue[int](n, "q", 0).Peek(ctx)), lastOf(c.Load(ctx)),
+				lastOf(space.New[struct{ N int }](n, "s").TryRead(ctx)),
 				shared.Atomically(ctx, n, func(tx *shared.Tx) error { return lastOf(m.In(tx).Load("k")) }),
 				shared.NewMutex(n, "lock").Do(ctx, func(context.Context, shared.Token) error { return nil }),
 				shared.NewWaitGroup(n, "group").Do(ctx, func(context.Context) error { return nil }),
 				lastOf(shared.NewLatch(n, "latch", 2).CountDown(ctx, "me")),
-				shared.NewOnce(n, "once").Do(ctx, add),
+				shared.NewOnce(n, "once").Do(ctx, func(ctx context.Context) error { return lastOf(c.Add(ctx, 1)) }),
 				m.Store(distgear.Repeatable(ctx), "seen", 1),
+				blackboard.New(n, "b").View(ctx, func(*blackboard.Tx) error { return nil }),
+				lastOf(step.Run(ctx, r, distgear.Any(), "in a step")),
+				r.Sleep(ctx, 5*time.Second),
 			)
-		}
-		step := &distgear.Action[string, string]{Name: "step", Do: func(ctx context.Context, in string) (string, error) { return act.Call(ctx, n, distgear.Any(), in) }}
-
-		e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
-			derived, cancel := context.WithCancel(ctx)
-			defer cancel()
-			for name, err := range changes(derived) {
-				if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), "distgear.Repeatable(ctx)") {
-					t.Errorf("%s returns %v", name, err)
-				}
-			}
-			if err := errors.Join(harmless(derived), lastOf(step.Run(ctx, r, distgear.Any(), "in a step"))); err != nil {
-				return "", err
-			}
-			return "done", r.Sleep(ctx, 5*time.Second)
 		})
-		must.OK(t, n.Handle(note, plain, act, step, e))
+		must.OK(t, n.Handle(act, step, e))
 		wantResult(t, must.Raise(t, n, e, ""), "done")
 
 		w.want(t, "act in a step")
-		stored, _, _ := m.Load(t.Context(), "k")
 		count, _ := c.Load(t.Context())
-		items, _ := q.Len(t.Context())
-		entries, _ := s.Count(t.Context())
-		must.Equal(t, "the value, the count, the items and the entries", fmt.Sprint(stored, count, items, entries), "1 1 1 1")
+		must.Equal(t, "the count", count, 1)
 	})
+}
+
+func TestRepeats_ARefusedRunIsNotRolledBackAndResumesAfterADeploy(t *testing.T) {
+	for name, effects := range map[string][]string{"at its first call": {"ship x"}, "after a step": {"pay x", "ship x"}} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				var w world
+				pay, ship := w.action("pay"), w.action("ship")
+				release := func(isFixed bool) *distgear.Event[string, string] {
+					e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+						if len(effects) > 1 {
+							if _, err := pay.Run(ctx, r, distgear.Any(), "x"); err != nil {
+								return "", err
+							}
+						}
+						if isFixed {
+							return ship.Run(ctx, r, distgear.Any(), "x")
+						}
+						return ship.Call(ctx, r.Node(), distgear.Any(), "x")
+					})
+					e.Rollback = true
+					return e
+				}
+
+				caller := network.StartHub("hub", 0)
+				network.JoinHub(caller, "old", pay, ship, release(false))
+				f := must.Raise(t, caller, release(false), "")
+				wantRefusal(t, f, "Call")
+				w.want(t, effects[:len(effects)-1]...)
+
+				network.JoinHub(caller, "new", pay, ship, release(true))
+				time.Sleep(time.Minute)
+				wantState(t, caller, f.ID(), record.OK)
+				w.want(t, effects...)
+			})
+		})
+	}
+}
+
+func TestRepeats_ARefusedChildKeepsItsParentWaiting(t *testing.T) {
+	var w world
+	act := w.action("act")
+	child := &distgear.Event[string, string]{Name: "child", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		return act.Call(ctx, r.Node(), distgear.Any(), in)
+	}}
+	stepping := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		return child.Run(ctx, r, distgear.Any(), "x")
+	})
+	raising := raiser(func(ctx context.Context, r *distgear.Run) error {
+		f, err := child.Raise(ctx, r.Node(), "x", distgear.ID("raised"))
+		if err != nil {
+			return err
+		}
+		return lastOf(f.Wait(ctx))
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f, other := must.Raise(t, n, stepping, ""), must.Raise(t, n, raising, "")
+		wantRefusal(t, f, "Call in a child")
+		time.Sleep(time.Minute)
+		wantState(t, n, f.ID(), record.Waiting)
+		wantState(t, n, other.ID(), record.Running)
+		must.OK(t, n.TerminateRun(t.Context(), "raised", "the test ends"))
+	}, act, child, stepping, raising)
+}
+
+func TestRepeats_ACancelledRunNamesTheRefusedChange(t *testing.T) {
+	var w world
+	free := w.action("free")
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		if err := r.Sleep(ctx, time.Hour); errors.Is(err, distgear.ErrSuspended) {
+			return "", err
+		}
+		_, _ = free.Call(context.WithoutCancel(ctx), r.Node(), distgear.Any(), "x")
+		return "freed", nil
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Minute)
+		must.OK(t, n.CancelRun(t.Context(), f.ID()))
+		if _, err := f.Wait(t.Context()); !errors.Is(err, distgear.ErrCancelled) || !strings.Contains(err.Error(), refusal) {
+			t.Errorf("the run ends with %v", err)
+		}
+	}, free, e)
 }
 
 // The hub forgets each ID within a minute, and the handler is called again after a day.
