@@ -178,7 +178,10 @@ func TestFill_Warnings(t *testing.T) {
 		file, want string
 		ymlToo     bool
 	}{
-		{s: Settings{Hub: hub, Serve: ":4222"}}, // all processes have the same settings
+		{s: Settings{Hub: "localhost", Serve: ":4222"}},
+		{s: Settings{Hub: "nats://192.0.2.1:4222,nats://127.0.0.1:4222", Serve: ":4222"}},
+		{s: Settings{Hub: hub, Serve: ":4222", Route: ":6222", Peers: "a:6222,b:6222,c:6222"}}, // all three hubs have the same settings
+		{s: Settings{Hub: "a,b", Serve: hub}},
 		{s: Settings{Serve: own}, env: "DISTGEAR_HUB", value: hub, want: "DISTGEAR_HUB and DISTGEAR_SERVE are not used"},
 		{s: Settings{Serve: ":4222"}, env: "DISTGEAR_HUB", value: hub},
 		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
@@ -243,6 +246,10 @@ func TestFill_RefusesWhatCouldLoseOrExposeData(t *testing.T) {
 		{yml: "encryption_keys: keys", want: "distgear.yml is not read"},
 		{yml: "hub: " + hub, want: "distgear.yml is not read"},
 		{s: Settings{Hub: "nats://u:hush@a:4222", Serve: own}, want: "not join the one at nats://xxxxx@a:4222"},
+		{s: Settings{Hub: "nats://192.0.2.1:4222", Serve: ":4222"}, want: "not join the one at nats://192.0.2.1:4222"},
+		{s: Settings{Hub: "nats://b:4222", Serve: hub}, want: "not join the one at nats://b:4222"},
+		{s: Settings{Serve: ":4222", Credentials: "ca.crt"}, want: "set DISTGEAR_TLS"},
+		{s: Settings{Hub: hub}, env: "DISTGEAR_CREDENTIAL", want: "did you mean DISTGEAR_CREDENTIALS?"},
 		{s: Settings{Serve: own, Route: "127.0.0.1:6222"}, want: "a Route and no Peers"},
 		{s: Settings{Peers: "a:1,b:1,c:1"}, want: "would run alone"},
 		{s: Settings{Dir: "data"}, env: "DISTGEAR_DIR", want: "DISTGEAR_DIR=x would be ignored"},

@@ -28,7 +28,7 @@ func (s *Settings) isMissed(setting *Setting) bool {
 		return isAlone
 	case "dir":
 		return s.Hub == "" || s.Serve != ""
-	case "cluster", "token", "tls", "no_direct":
+	case "cluster", "token", "credentials", "tls", "no_direct":
 		return !isAlone
 	case "rights", "peers":
 		return s.Serve != ""

@@ -82,7 +82,7 @@ func (s *Settings) warnContradictions() {
 }
 
 // sharesPort reports whether an address in hub has the port of serve, and so may be this process's
-// own. That is no contradiction: all processes of a cluster may have the same settings.
+// own. That needs no warning: the environment of a hub's machine often names the hub for other programs.
 func sharesPort(serve, hub string) bool {
 	_, port, err := net.SplitHostPort(serve)
 	return err == nil && slices.ContainsFunc(strings.Split(hub, ","), func(u string) bool {
