@@ -221,6 +221,7 @@ func (a *authority) memberChanged(c *members.Changed) {
 		return
 	}
 	a.logged[m.Life] = m.State
+	a.term.noteMember(m)
 
 	level := a.log.Info
 	if m.State == members.Joining {

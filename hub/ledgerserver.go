@@ -83,7 +83,8 @@ type ledgerServer struct {
 	term     uint64                        // number of this hub's latest term as the writer
 	sessions map[machine.Session]*liveness // nil while another hub is the writer
 	disk     diskStatus
-	outlived []string // names of nodes; see hasOutlivedHistory
+	tooOld   map[string]uint64 // by name, the lives of the nodes below proto.MinLevel; see noteMember
+	outlived []string          // names of nodes; see hasOutlivedHistory
 
 	levels         *hubLevels // its own level never changes
 	verdict        levelVerdict
@@ -342,6 +343,7 @@ func (srv *ledgerServer) trackSessions(t *term) {
 		return
 	}
 
+	srv.noteMembers(t.roster.Members())
 	srv.sessions = make(map[machine.Session]*liveness, len(t.sessions))
 	now := time.Now()
 	for _, s := range t.sessions {
@@ -370,7 +372,7 @@ func (srv *ledgerServer) handleEntry(entry []byte) {
 	case e.Type == proto.EntryExpire:
 		srv.expire(e.Session)
 		return
-	case p != nil && srv.hasOutlivedHistory(&e, p):
+	case srv.isFromTooOld(&e, p), p != nil && srv.hasOutlivedHistory(&e, p):
 		return
 	case p != nil:
 		p.lastHeard, p.quiet, p.open = time.Now(), false, p.open || e.Type != proto.EntryOpen

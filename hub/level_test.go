@@ -3,6 +3,7 @@ package hub_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/membership"
@@ -137,6 +139,35 @@ func TestLevel_HubRefusesOlderNodes(t *testing.T) {
 			t.Errorf("level %d: join %+v, beat %+v, second join %+v", level, joined, beat, again)
 		}
 	}
+}
+
+// A node that has outlived the upgrade of its hub still has its session with the ledger when it is refused.
+func TestLevel_RefusedNodeLosesItsSession(t *testing.T) {
+	t.Parallel()
+	h := startHub(t, hub.Config{Listen: "127.0.0.1:0", TTL: testkit.TTL})
+	n := newNode(t, h.URL(), "old")
+	client := ledger.New(ledger.Config{Conn: n.conn, Prefix: h.Prefix(), Name: n.name, TTL: testkit.ShortTTL, Logger: quiet()})
+	t.Cleanup(client.Close)
+	counter := client.Object(proto.KindCounter, "c", 0, nil)
+	first, err := counter.Open(within(t))
+	succeed(t, err)
+
+	cfg := n.config()
+	cfg.Level = 0
+	if _, err := membership.Open(within(t), cfg); err == nil {
+		t.Fatal("the hub has admitted the node")
+	}
+	testkit.Eventually(t, "the end of the session", func() bool { return client.Loss().Session == first })
+
+	brief, cancel := context.WithTimeout(t.Context(), testkit.ShortTTL/2)
+	defer cancel()
+	if _, err := counter.Open(brief); err == nil {
+		t.Error("the node has opened another session")
+	}
+
+	upgraded, err := distgear.Join(within(t), distgear.Config{Hub: h.URL(), Name: "old", Logger: quiet()})
+	succeed(t, err)
+	succeed(t, errors.Join(shared.NewCounter(upgraded, "c").Store(within(t), 1), upgraded.Leave(within(t))))
 }
 
 // reportChan receives the payload of a report.
