@@ -36,7 +36,7 @@ type Config struct {
 	Cluster string
 
 	// Name is the name of the node: letters and digits with '.', '-' or '_' between them, at most
-	// 128 in all. Empty means the host name followed by ten random characters.
+	// 128 in all. Empty means the host name followed by ten random characters. See [On] for a node that is alone.
 	Name cluster.NodeName
 
 	// Hub lists the NATS addresses of the hub to join, separated by commas. Empty means that the
@@ -59,8 +59,8 @@ type Config struct {
 	// that durable runs, durable tasks and schedules are refused with [ErrInvalid] when they are submitted.
 	// [InMemory] accepts them into memory.
 	//
-	// A node that joins another process's hub stores its data there. Join then fails if Dir has open work or shared
-	// data that the hub lacks. Join also fails if DISTGEAR_DIR names another directory than the one that is used.
+	// A node that joins another process's hub stores its data there. Join then fails if Dir has open or failed work or
+	// shared data that the hub lacks. Join also fails if DISTGEAR_DIR names another directory than the one that is used.
 	//
 	// Without Hub and Serve, the process opens no port, and `distgear --dir` operates it through a
 	// socket in Dir. Only one process at a time can use a directory.

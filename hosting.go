@@ -84,7 +84,7 @@ func (n *Node) hostHub(ctx context.Context, conn *broker.ConnConfig) error {
 
 	n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, hubapi.Of(started).Server()
 	n.api.AuditUploads = hubapi.Of(started).AuditUploads
-	if conn.Server != nil {
+	if n.server = conn.Server; n.server != nil {
 		n.hostedURL = started.URL()
 	}
 	return nil

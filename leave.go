@@ -37,7 +37,8 @@ const (
 // That includes a function that has itself called Leave.
 //
 // The error wraps [ErrDropped] if accepted work ends with the node: tasks and delayed raises that are not durable,
-// sends that it has not started, and stuck runs that are not durable.
+// sends that it has not started, and stuck runs that are not durable. So it does for the work and the shared data of
+// a hub that the node hosts without a [Config.Dir].
 //
 // Later calls wait for the first one and return nil, or the cause of their ctx if it ends first.
 //
@@ -80,6 +81,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		n.depositOutcomes(ctx, timeout)
 	}
 	n.noteDroppedRuns()
+	hostedErr := n.checkHostedData(ctx)
 	close(n.stop)
 	n.active.Close()
 
@@ -115,7 +117,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	close(n.done)
 
 	n.stopGoroutines(errors.Join(workErr, tasksErr, holdersErr) == nil) // which ends the delayed raises
-	return errors.Join(workErr, tasksErr, holdersErr, n.api.Drops().Err())
+	return errors.Join(workErr, tasksErr, holdersErr, hostedErr, n.api.Drops().Err())
 }
 
 // refuseWork refuses new work, and withdraws this node's kinds so that others send none. It returns the

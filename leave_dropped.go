@@ -1,6 +1,9 @@
 package distgear
 
 import (
+	"context"
+	"fmt"
+
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/transport/wire"
@@ -8,7 +11,7 @@ import (
 )
 
 // ErrDropped means that [Node.Leave] has dropped work that was accepted, and that no other process will do. The error
-// counts that work. Wait for such work before the node leaves, or make it durable and store it in a directory.
+// describes that work. Wait for such work before the node leaves, or make it durable and store it in a directory.
 var ErrDropped = nodeapi.ErrDropped
 
 // noteDroppedRuns records the runs that end with this node although they no longer hold up its leave.
@@ -42,3 +45,25 @@ type localSend struct{ node *Node }
 
 // Report implements transport.Receiver.
 func (s localSend) Report(rep wire.Report) { s.node.noteDroppedSend(&rep) }
+
+// checkHostedData returns an ErrDropped if data end with the hub that this node hosts, and the user has not asked
+// for memory.
+func (n *Node) checkHostedData(ctx context.Context) error {
+	if n.server == nil || n.cfg.Dir != "" || n.api.IsUnstored == nil {
+		return nil
+	}
+	if n.cfg.Peers != "" && n.server.ConnectedPeers() != 1 { // of three hubs, the second to leave ends the majority
+		return nil
+	}
+
+	const remedy = `add Dir: "data" to the Config, or start the hub with --dir data; to accept the loss, use Dir: distgear.InMemory or --dir :memory:`
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	defer cancel()
+	switch data, err := n.describeData(ctx); {
+	case err != nil:
+		return fmt.Errorf("%w: this process hosts a hub without a directory, which may have had data: %s: %w", ErrDropped, remedy, err)
+	case data != "":
+		return fmt.Errorf("%w: this process hosts a hub without a directory, which had %s: %s", ErrDropped, data, remedy)
+	}
+	return nil
+}

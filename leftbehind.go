@@ -13,11 +13,10 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
-	"github.com/distgear/distgear/internal/net/membership"
 )
 
-// A node that joins another process's hub does not use its Dir. This file refuses that start if the directory has
-// data that the program would miss. A directory with only ended work is harmless.
+// A node that joins another process's hub, or hosts one on an external NATS, does not use the ledger in its Dir. This
+// file refuses that start if the directory has data that the program would miss. Work that has succeeded is harmless.
 
 // Several processes may check one directory at the same time, and take turns.
 const (
@@ -25,7 +24,7 @@ const (
 	dirPause = 100 * time.Millisecond
 )
 
-// checkNothingLeftBehind returns an error if Dir has open work or shared data that the node's hub lacks.
+// checkNothingLeftBehind returns an error if Dir has open or failed work or shared data that the node's hub lacks.
 //
 // It runs after the node has joined. Before that, the hub may be about to start on this very directory, and would
 // find it locked.
@@ -36,15 +35,27 @@ func (n *Node) checkNothingLeftBehind(ctx context.Context) error {
 		return nil
 	}
 
-	var left string
-	var err error
+	var (
+		left         string
+		ledgerID     uint64
+		wasUsedSince bool
+		err          error
+	)
 	for range dirTries {
-		holder := hubdir.LastNode(dir)
-		if holder != 0 && s.LifeState(holder) == membership.LifeAlive { // the hub serves the directory
-			return nil
+		in, askErr := n.api.Inspect(ctx, ledger.Query{What: ledger.Status})
+		if askErr != nil {
+			return fmt.Errorf("asking the hub whether it has the data of the directory %s: %w", dir, askErr)
 		}
 
-		left, err = describeOpenData(ctx, Config{Dir: dir, Cluster: owner, MaxLevel: n.cfg.MaxLevel}, s.View().Hub)
+		// Being a member is not enough for the holder: a restored hub takes the members of its backup to be alive.
+		holder, host := hubdir.LastNode(dir), s.View().Named(in.Hub.Name)
+		descent, version := hubdir.Versions(in.Hub.DirVersions), hubdir.ReadVersions(dir).Latest()
+		if host != nil && host.Life == holder || descent.Includes(version) { // the hub runs on the directory, or on a whole copy
+			return nil
+		}
+		wasUsedSince = descent.Excludes(version)
+
+		left, ledgerID, err = inspectDir(ctx, Config{Dir: dir, Cluster: owner, MaxLevel: n.cfg.MaxLevel})
 		if !errors.Is(err, broker.ErrDirInUse) {
 			break
 		}
@@ -62,29 +73,36 @@ func (n *Node) checkNothingLeftBehind(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: the directory %s may have data that the hub lacks; to continue without it, remove Dir: %w", ErrInvalid, dir, err)
-	case left != "":
+	case left == "":
+	case ledgerID != s.View().Hub:
 		return fmt.Errorf("%w: the directory %s has %s, which the hub lacks: start the hub with `distgear hub --dir %s`, or move the directory away to continue without that data",
 			ErrInvalid, dir, left, dir)
+	case wasUsedSince:
+		return fmt.Errorf("%w: the directory %s has %s, and was used after the hub's data were copied from it: copy it again, or move it away to continue without its later changes",
+			ErrInvalid, dir, left)
 	}
 	return nil
 }
 
-// describeOpenData opens the directory of cfg, and names some of its open work or shared data. It returns "" if there is
-// none, or if the directory has the ledger with the ID joined: the hub then runs on a copy.
-func describeOpenData(ctx context.Context, cfg Config, joined uint64) (_ string, err error) {
+// inspectDir opens the directory of cfg, and returns the result of describeData and the ID of the ledger. A copy of
+// a directory has the same ID.
+func inspectDir(ctx context.Context, cfg Config) (data string, ledgerID uint64, err error) {
 	cfg.Logger = slog.New(slog.DiscardHandler)
-	reader, err := start(ctx, cfg, identity{})
+	reader, err := start(hubdir.ForInspection(ctx), cfg, false)
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
-	defer func() { err = errors.Join(err, reader.Leave(ctx)) }()
 
-	if reader.session.Load().View().Hub == joined {
-		return "", nil
-	}
+	data, err = reader.describeData(ctx)
+	ledgerID = reader.session.Load().View().Hub
+	return data, ledgerID, errors.Join(err, reader.Leave(ctx))
+}
+
+// describeData names some of the open or failed work or the shared data in the node's ledger. It returns "" if there is none.
+func (n *Node) describeData(ctx context.Context) (string, error) {
 	for _, what := range []string{proto.QueryExecutors, proto.QueryObjects} {
 		for q := (ledger.Query{What: what}); ; {
-			in, err := reader.api.Inspect(ctx, q)
+			in, err := n.api.Inspect(ctx, q)
 			if err != nil {
 				return "", err
 			}
@@ -99,7 +117,7 @@ func describeOpenData(ctx context.Context, cfg Config, joined uint64) (_ string,
 	return "", nil
 }
 
-// describePage names the first open work or shared data on a page, or returns "".
+// describePage is describeData for one page.
 func describePage(p *proto.Page) string {
 	for _, e := range p.Executors {
 		switch open := e.Line + e.Delayed + e.Ready + e.Leased + e.Parked; {
@@ -109,6 +127,10 @@ func describePage(p *proto.Page) string {
 			return "open durable runs"
 		case open > 0 && e.Name != proto.LimitsExecutor:
 			return fmt.Sprintf("open tasks of executor %q", e.Name)
+		case e.States["failed"] > 0 && e.Name == proto.RunsExecutor:
+			return "failed runs"
+		case e.States["failed"] > 0 && e.Name != proto.LimitsExecutor:
+			return fmt.Sprintf("failed tasks of executor %q", e.Name)
 		}
 	}
 

@@ -198,8 +198,8 @@ type Target struct{ to membership.Target }
 // On targets the node with the given name.
 //
 // A node that is alone matches every name and all labels, so that a program written for a cluster
-// also runs in one process. If the environment or [ConfigFile] has given it a name or labels, it is meant to be one node
-// of several, and matches only that name or those labels.
+// also runs in one process. If it has a [Config.Name] or [Config.Labels], it is meant to be one node of several, and
+// matches only its own name and labels.
 func On(name cluster.NodeName) Target { return Target{membership.Target{Name: name}} }
 
 // Any targets the least loaded live node that handles the command's kind and has all the labels,
@@ -209,11 +209,8 @@ func Any(labels ...string) Target { return Target{membership.Target{Labels: labe
 // String returns the target as the records of runs show it.
 func (t Target) String() string { return t.to.String() }
 
-// An identity says whether a node has got its name and labels from outside the program.
-type identity struct{ hasName, hasLabels bool }
-
 // newPlacement returns the map by which this node chooses the nodes for its commands.
-func (n *Node) newPlacement(assigned identity) *membership.Placer {
+func (n *Node) newPlacement(standsForAll bool) *membership.Placer {
 	p := &membership.Placer{
 		Here:     membership.Place{Node: n.name, Life: n.id},
 		Labels:   n.cfg.Labels,
@@ -233,9 +230,8 @@ func (n *Node) newPlacement(assigned identity) *membership.Placer {
 				s.NotePlacement()
 			}
 		},
-		IsAlone:   n.cfg.isAlone(),
-		AnyName:   n.cfg.isAlone() && !assigned.hasName,
-		AnyLabels: n.cfg.isAlone() && !assigned.hasLabels,
+		IsAlone:    n.cfg.isAlone(),
+		MatchesAll: n.cfg.isAlone() && standsForAll,
 	}
 	if n.api.Keys != nil {
 		p.HasKey = n.api.MaySendTo

@@ -99,6 +99,7 @@ type Node struct {
 	placement   *membership.Placer                 // chooses the node for a command
 	api         nodeapi.Node                       // this node as objects, tasks and durable runs see it
 	hub         hostedHub                          // nil unless this process hosts it
+	server      *broker.Server                     // the NATS server of that hub; nil if it is external
 	hostedURL   string                             // the address of that hub
 	conn        *broker.Conn                       // nil without a hub, which a node that is alone has only with Dir
 	endpoint    *transport.Endpoint                // nil without a hub
@@ -141,21 +142,17 @@ type Node struct {
 // Join returns once the node is a member. If the hub is not up yet, Join waits for it until ctx
 // ends. It returns [ErrRefused] if the hub or a handler of [NodeJoin] refuses the node.
 func Join(ctx context.Context, cfg Config) (*Node, error) {
-	own, isForTest := cfg, nodeapi.IsForTest(ctx)
+	isForTest := nodeapi.IsForTest(ctx)
 	if err := cfg.fill(isForTest); err != nil {
 		return nil, err
 	}
 
-	var assigned identity
-	if !isForTest {
-		assigned = identity{hasName: cfg.Name != own.Name, hasLabels: len(cfg.Labels) != len(own.Labels)}
-	}
-	n, err := start(ctx, cfg, assigned)
+	n, err := start(ctx, cfg, isForTest || cfg.Name == "" && len(cfg.Labels) == 0)
 	if err != nil {
 		return nil, err
 	}
 
-	if _, isCommand := broker.NetworkOf(ctx).(*dirsocket.Network); !isCommand && n.hub == nil && n.cfg.Dir != "" {
+	if _, isCommand := broker.NetworkOf(ctx).(*dirsocket.Network); !isCommand && n.server == nil && n.cfg.Dir != "" {
 		if err := n.checkNothingLeftBehind(ctx); err != nil {
 			return nil, errors.Join(err, n.Leave(ctx))
 		}
@@ -163,8 +160,8 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// start is Join with a Config that is filled.
-func start(ctx context.Context, cfg Config, assigned identity) (*Node, error) {
+// start is Join with a Config that is filled. With standsForAll, a node that is alone matches every target.
+func start(ctx context.Context, cfg Config, standsForAll bool) (*Node, error) {
 	acceptsMemory := cfg.Dir == InMemory
 	if acceptsMemory {
 		cfg.Dir = ""
@@ -198,7 +195,7 @@ func start(ctx context.Context, cfg Config, assigned identity) (*Node, error) {
 		return nil, err
 	}
 
-	n.placement = n.newPlacement(assigned)
+	n.placement = n.newPlacement(standsForAll)
 	n.host = n.newRunHost()
 	n.types = typecheck.Checker{Node: &n.api, Host: n.host, Placement: n.placement, InputType: n.inputTypeOf}
 	n.values = stepvalues.Carrier{Node: &n.api, Host: n.host, Placement: n.placement, KeyFor: n.keyFor, HubTime: n.hubTime, Start: n.startCommand}

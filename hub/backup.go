@@ -84,7 +84,7 @@ func backup(ctx context.Context, dir string, cfg BackupConfig) error {
 	}
 
 	err = createWhole(dir, func(partial string) error {
-		return writeSingle(ctx, source, partial, cfg.Cluster, time.Now().UTC(), cfg.Logger)
+		return writeSingle(ctx, source, partial, cfg.Cluster, hubdir.Origin{Backup: time.Now().UTC()}, cfg.Logger)
 	})
 	if errors.Is(err, broker.ErrGone) {
 		return fmt.Errorf("%s has no cluster %q: give the name that the hub was started with", address.Redact(cfg.URLs), cfg.Cluster)
@@ -146,9 +146,8 @@ func createWhole(dir string, fill func(partial string) error) (err error) {
 	return hubdir.Sync(parent)
 }
 
-// writeSingle makes dir the directory of a single hub, with what source has of a cluster. made is
-// the time of a backup, and otherwise zero.
-func writeSingle(ctx context.Context, source broker.CopySource, dir, cluster string, made time.Time, logger *slog.Logger) error {
+// writeSingle makes dir the directory of a single hub, with what source has of a cluster.
+func writeSingle(ctx context.Context, source broker.CopySource, dir, cluster string, origin hubdir.Origin, logger *slog.Logger) error {
 	cfg := broker.ServerConfig{Dir: dir, Logger: logger}
 	store, err := openPrivateStore(ctx, cfg)
 	if err != nil {
@@ -173,7 +172,7 @@ func writeSingle(ctx context.Context, source broker.CopySource, dir, cluster str
 	if err != nil {
 		return fmt.Errorf("the copy: %w", err)
 	}
-	return hubdir.SealCopy(dir, hubdir.Owner{Cluster: cluster, Hubs: 1}, end, made)
+	return hubdir.SealCopy(dir, hubdir.Owner{Cluster: cluster, Hubs: 1}, end, origin)
 }
 
 // copyLedger copies the ledger's log and the large values. The stores of durable programs and the

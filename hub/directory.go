@@ -33,7 +33,8 @@ func (h *instance) openDirectory(ctx context.Context, sc broker.ServerConfig) (e
 	}
 
 	h.formerNode, _ = strconv.ParseUint(h.dir.Former(), 16, 64) // 0 if none was recorded
-	return h.dir.Begin(strconv.FormatUint(cfg.Node, 16))
+	h.dirVersions = h.dir.Versions()
+	return h.dir.Begin(ctx, strconv.FormatUint(cfg.Node, 16))
 }
 
 // logConfig returns the configuration of a cluster's log, with one replica on disk.
@@ -122,3 +123,6 @@ func (h *instance) checkNothingHidden(ctx context.Context) error {
 	}
 	return fmt.Errorf("directory %s: it has the cluster's data, which a hub on the NATS at %s would not use: let the hub listen itself, or give it another directory to begin without that data", h.cfg.Dir, h.cfg.URLs)
 }
+
+// isStored reports whether the hub's ledger, if it has one, is in a directory or in an external NATS.
+func (h *instance) isStored() bool { return h.cfg.Dir != "" || h.cfg.URLs != "" }

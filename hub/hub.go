@@ -91,7 +91,7 @@ type Config struct {
 
 	// Dir is the directory in which the embedded server stores the ledger. Writes are synced
 	// before they are acknowledged. With [InMemory] the ledger ends with the hub. So it does if Dir is
-	// empty, but then nodes refuse durable runs, durable tasks and schedules.
+	// empty, but then durable runs, durable tasks, schedules and the states of copies are refused.
 	//
 	// Start refuses a directory that is incomplete, or belongs to another cluster, another hub of
 	// three, or another number of hubs. [Restore] moves data between one hub and three.
@@ -182,15 +182,15 @@ func startInstance(ctx context.Context, cfg Config) (*instance, error) {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
 
-	isUnstored := cfg.Dir == "" && cfg.URLs == ""
-	if cfg.Dir == InMemory {
+	acceptsMemory := cfg.Dir == InMemory
+	if acceptsMemory {
 		cfg.Dir = ""
 	}
 
 	urls := cfg.URLs
 	cfg.Token, cfg.URLs = token, address.Redact(urls)
 	h := &instance{cfg: cfg, urls: urls, prefix: Prefix(cfg.Cluster), log: cfg.Logger.With("room", "hub"), done: make(chan struct{}), inspecting: make(chan struct{}, 1), led: make(chan struct{})}
-	h.isUnstored = isUnstored
+	h.acceptsMemory = acceptsMemory
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
 	h.programs = h.newProgramServer()
 	if err = h.start(ctx); err == nil {
@@ -230,7 +230,7 @@ func (h *instance) lead(t *term) error {
 		return nil
 	}
 
-	t.isUnstored = h.isUnstored
+	t.isUnstored = !h.isStored() && !h.acceptsMemory
 	a, err := h.startAuthority(h.ctx, t)
 	if err != nil {
 		return err

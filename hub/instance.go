@@ -13,12 +13,13 @@ import (
 
 // An instance is the state of a running [Hub].
 type instance struct {
-	cfg        Config // its URLs are redacted, for messages
-	urls       string // with passwords
-	prefix     string
-	formerNode uint64 // life of the node in this hub's previous process, which has ended; 0 if unknown
-	isUnstored bool   // see membership.Stamp.Unstored
-	log        *slog.Logger
+	cfg           Config // its URLs are redacted, for messages
+	urls          string // with passwords
+	prefix        string
+	formerNode    uint64          // life of the node in this hub's previous process, which has ended; 0 if unknown
+	dirVersions   hubdir.Versions // as the hub found its directory
+	acceptsMemory bool            // Config.Dir was InMemory
+	log           *slog.Logger
 
 	server   *broker.Server // nil with Config.URLs
 	conn     *broker.Conn

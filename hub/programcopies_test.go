@@ -188,7 +188,7 @@ func TestCopiesState_InMemory(t *testing.T) {
 	t.Parallel()
 	h := newProgramHub(t, false)
 	h.Close()
-	h.cfg.Dir = ""
+	h.cfg.Dir = hub.InMemory
 	h.start(t)
 
 	proxy := geartest.NewProxy(t, h.cfg.Listen)

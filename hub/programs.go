@@ -16,6 +16,7 @@ func (h *instance) newProgramServer() *programhub.Server {
 	return programhub.New(h.ctx, &h.wg, programHost{h}, programhub.Config{
 		Prefix: h.prefix, Dir: h.cfg.Dir, TTL: h.cfg.TTL, Level: h.cfg.level(), Logger: h.log,
 		ProgramMemory: h.cfg.programMemory(), MemoryLimit: memoryLimit, LacksMemory: h.lacksMemory, EmbeddedLog: h.cfg.URLs == "",
+		AcceptsMemory: h.acceptsMemory,
 	})
 }
 
@@ -35,20 +36,20 @@ func (p programHost) Ledger() (stored programhub.Ledger, decides bool) {
 	defer h.mu.Unlock()
 
 	if h.ledgerServer != nil {
-		stored = programLedger{srv: h.ledgerServer, hasDir: h.cfg.Dir != "", isUnstored: h.isUnstored}
+		stored = programLedger{srv: h.ledgerServer, hasDir: h.cfg.Dir != "", isStored: h.isStored()}
 	}
 	return stored, h.authority != nil
 }
 
 // programLedger implements programhub.Ledger.
 type programLedger struct {
-	srv        *ledgerServer
-	hasDir     bool
-	isUnstored bool
+	srv      *ledgerServer
+	hasDir   bool
+	isStored bool
 }
 
 func (l programLedger) Writer() bool      { return l.srv.ledger.Writer() }
-func (l programLedger) IsUnstored() bool  { return l.isUnstored }
+func (l programLedger) IsStored() bool    { return l.isStored }
 func (l programLedger) OutlivesHub() bool { return l.srv.multiHub || l.hasDir }
 
 func (l programLedger) Visit(ctx context.Context, visit func(*fsm.State)) error {

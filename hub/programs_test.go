@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/ledger/status"
 	"github.com/distgear/distgear/internal/program/relay"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testnats"
@@ -320,6 +321,31 @@ func BenchmarkPrograms_RoundTrip(b *testing.B) {
 			home.Expect(protocol.Welcome)
 			for b.Loop() {
 				home.Sync()
+			}
+		})
+	}
+}
+
+func TestCopiesState_IsStoredOrRefused(t *testing.T) {
+	t.Parallel()
+	start := func(cfg hub.Config) string {
+		cfg.Logger = quiet()
+		h, err := hub.Start(within(t), cfg)
+		succeed(t, err)
+		t.Cleanup(h.Close)
+		return h.URL()
+	}
+
+	for name, url := range map[string]string{
+		"one hub":    start(hub.Config{Listen: "127.0.0.1:0"}),
+		"three hubs": hubsWithoutFiles(t, testkit.FreeAddrs(t, 3), "")[0].URL(),
+	} {
+		t.Run(name, func(t *testing.T) {
+			run := relay.Config{Hub: url, Name: "shop", Build: "one"}
+			expectRefusalOf(t, run, relay.Copy, "--dir data")
+
+			if _, err := beginTransfer(t, joinAsOperator(t, run), status.BeginImport, "notes"); err == nil || !strings.Contains(err.Text, "--dir data") {
+				t.Errorf("an import: %v", err)
 			}
 		})
 	}

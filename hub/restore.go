@@ -196,10 +196,14 @@ func restore(ctx context.Context, from, dir string, cfg RestoreConfig) (info Bac
 		}
 		defer store.close()
 
-		if len(cfg.Hubs) == 0 {
-			return writeSingle(ctx, store.conn.Source(logConfig(cfg.Cluster)), partial, cfg.Cluster, time.Time{}, cfg.Logger)
+		origin := hubdir.Origin{Versions: hubdir.VersionsOfBackup(info.Made)}
+		if whole, ok := source.(wholeSource); ok {
+			origin.Versions = whole.dir.Versions()
 		}
-		return writeThree(ctx, store, partial, cfg)
+		if len(cfg.Hubs) == 0 {
+			return writeSingle(ctx, store.conn.Source(logConfig(cfg.Cluster)), partial, cfg.Cluster, origin, cfg.Logger)
+		}
+		return writeThree(ctx, store, partial, origin, cfg)
 	})
 	return info, err
 }
@@ -262,14 +266,14 @@ func (s *privateStore) openStreams(ctx context.Context, source hubdir.Source) er
 
 // writeThree fills a folder of dir for each hub. It runs the three servers on loopback, and lets them
 // replicate the copy. Raft knows servers by their names only, so they go on at any address.
-func writeThree(ctx context.Context, source *privateStore, dir string, cfg RestoreConfig) error {
+func writeThree(ctx context.Context, source *privateStore, dir string, origin hubdir.Origin, cfg RestoreConfig) error {
 	if err := replicate(ctx, source, dir, cfg); err != nil {
 		return err
 	}
 
 	for _, name := range cfg.Hubs {
 		owner := hubdir.Owner{Cluster: cfg.Cluster, Hubs: len(cfg.Hubs), Hub: name}
-		if err := hubdir.SealCopy(filepath.Join(dir, name), owner, hubdir.End{}, time.Time{}); err != nil {
+		if err := hubdir.SealCopy(filepath.Join(dir, name), owner, hubdir.End{}, origin); err != nil {
 			return err
 		}
 	}

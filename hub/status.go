@@ -18,7 +18,7 @@ func (h *instance) status(ctx context.Context, srv *ledgerServer) *ledger.HubSta
 		Name: cmp.Or(h.cfg.Name, replica.Unnamed), Cluster: h.cfg.Cluster, Version: h.cfg.Version, Protocol: membership.Protocol,
 		Engine: h.conn.ServerVersion(), Time: time.Now().UnixNano(), Peers: len(h.cfg.Peers), Foreign: h.server == nil, Dir: h.cfg.Dir,
 	}
-	st.ProgramsWait = h.programs.Shortage()
+	st.ProgramsWait, st.DirVersions = h.programs.Shortage(), h.dirVersions
 	st.Problems, st.Supplies = h.problems.ofAllHubs(st.Name), h.suppliesOfAllHubs()
 	if srv == nil {
 		return st

@@ -74,6 +74,7 @@ func join(t *testing.T, cfg distgear.Config, dir string, f *Faults, ls ...string
 	for _, x := range ls {
 		l[x] = "yes"
 	}
+	cfg.Dir = cmp.Or(cfg.Dir, distgear.InMemory)
 	cfg.Labels, cfg.Logger, cfg.TTL = l, quiet(), cmp.Or(cfg.TTL, testkit.TTL)
 	n, err := distgear.Join(t.Context(), cfg)
 	if err != nil {

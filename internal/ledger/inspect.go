@@ -65,6 +65,8 @@ type HubStatus struct {
 
 	Backups []BackupStatus `json:"backups,omitempty"`
 
+	DirVersions []int64 `json:"dirVersions,omitempty"` // the hubdir.Versions with which the hub has started
+
 	ProgramsWait string `json:"programsWait,omitempty"` // why large program runs wait for room
 }
 

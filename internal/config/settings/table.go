@@ -233,7 +233,7 @@ var Groups = []Group{
 			Variable: "DISTGEAR_DURABLE", Flag: "durable", AlsoCopies: true,
 			value: trimmed.as(boolType).in(func(s *Settings) *string { return &s.Run.Durable }),
 			Help:  "keep the program run in the hub's ledger, so that it outlives the hub",
-			Notes: "All processes need the same value. With it, a copy refuses a hub that keeps the state only in memory; without it, the copy warns.",
+			Notes: "All processes need the same value. With it, a copy also refuses a single hub that was asked to work in memory.",
 		},
 		{
 			Key: "patience", Variable: "DISTGEAR_PATIENCE", AlsoCopies: true,

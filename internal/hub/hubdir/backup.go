@@ -15,10 +15,16 @@ import (
 	"github.com/distgear/distgear/internal/net/broker"
 )
 
-// SealCopy gives a record with checksums to a directory that a backup or a restore has filled. made
-// is the time of a backup, and otherwise zero. No server may have the directory open.
-func SealCopy(path string, owner Owner, end End, made time.Time) (err error) {
-	d := &Dir{path: path, owner: owner, record: Record{Cluster: owner.Cluster, Hubs: owner.Hubs, Hub: owner.Hub, End: end, Backup: made}}
+// An Origin says where the content of a copy is from. One of its fields is set.
+type Origin struct {
+	Backup   time.Time // when the copy was made, if it is a backup
+	Versions Versions  // of the source, if the copy is restored
+}
+
+// SealCopy gives a record with checksums to a directory that a backup or a restore has filled. No server
+// may have the directory open.
+func SealCopy(path string, owner Owner, end End, origin Origin) (err error) {
+	d := &Dir{path: path, owner: owner, record: Record{Cluster: owner.Cluster, Hubs: owner.Hubs, Hub: owner.Hub, End: end, Backup: origin.Backup, Versions: origin.Versions}}
 	if d.lock, err = broker.LockDir(path); err != nil {
 		return err
 	}

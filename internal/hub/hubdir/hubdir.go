@@ -4,7 +4,7 @@
 //	d, err := hubdir.Open(path, owner) // locks and verifies it; changes nothing that is stored
 //	v, err := d.Judge(others)          // a hub of three: until the others' directories admit it
 //	err = d.SetAside()                 // a hub of three, if d.Damage() is not nil
-//	err = d.Begin(node)                // now a NATS server may open it, with d.Marks()
+//	err = d.Begin(ctx, node)           // now a NATS server may open it, with d.Marks()
 //	err = d.Scrub(pace).Confirm()      // from time to time
 //	err = d.Seal()                     // when the server has stopped
 //	d.Close()
@@ -26,6 +26,7 @@
 package hubdir
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -72,6 +73,8 @@ type Dir struct {
 	record   Record        // as it is written
 	recorded bool          // the record exists
 	node     string
+
+	hasOwnVersion bool // the last of record.Versions is this hub's
 }
 
 // Open creates a directory if necessary, locks it, and returns an error if owner must not start on
@@ -140,7 +143,7 @@ func (d *Dir) Former() string { return d.former }
 
 // Begin records the owner, and breaks the seal. node is for the next hub: see Former. Begin fails
 // only if the seal cannot be broken, which needs no room on the disk.
-func (d *Dir) Begin(node string) error {
+func (d *Dir) Begin(ctx context.Context, node string) error {
 	d.node = node
 	d.record = Record{Cluster: d.owner.Cluster, Hubs: d.owner.Hubs}
 	if d.owner.Hubs > 1 {
@@ -148,6 +151,7 @@ func (d *Dir) Begin(node string) error {
 	} else if d.found.Cluster == d.owner.Cluster {
 		d.record.End = d.found.End
 	}
+	d.beginVersion(ctx)
 
 	// A note vouches for the record. If one did, it is not erased: a kill would then void the marks.
 	if d.state == stateUnknown || d.writeNote(stateOpen) != nil {
@@ -219,6 +223,7 @@ func (d *Dir) writeRecord() error {
 		return err
 	}
 
+	d.renewVersion()
 	d.record.Format, d.record.Stamp = format, rand.Text()
 	d.record.Log = identity(stored.Streams[ledger.LogName(d.owner.Cluster)])
 	if err := d.record.write(d.path); err != nil {

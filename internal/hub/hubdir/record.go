@@ -40,6 +40,8 @@ type Record struct {
 
 	Salvage bool `json:"salvage,omitempty"` // only an operator writes it: see Dir.WantsSalvage
 
+	Versions Versions `json:"versions,omitempty"`
+
 	Stamp  string    `json:"stamp"`           // drawn at each write: directories with the same one are copies of each other
 	Backup time.Time `json:"backup,omitzero"` // when the backup was made, if this is one
 	Files  []File    `json:"files,omitempty"` // of a sealed directory

@@ -35,6 +35,7 @@ type Config struct {
 	MemoryLimit   func() int64 // bytes that the hub's process may use
 	LacksMemory   func() bool  // reports whether the hubs refuse all growth; nil means never
 	EmbeddedLog   bool         // the ledger's log takes this hub's disk or memory
+	AcceptsMemory bool         // the user has asked the hub to keep everything in memory
 }
 
 // A Host is the hub in which a Server runs.
@@ -60,11 +61,11 @@ type Ledger interface {
 	// Writer reports whether this replica is the writer.
 	Writer() bool
 
+	// IsStored reports whether the ledger is in the directories of the hubs, or in an external NATS.
+	IsStored() bool
+
 	// OutlivesHub reports whether the ledger remains when this hub's process ends.
 	OutlivesHub() bool
-
-	// IsUnstored reports whether the ledger is only in memory, although the hub was not asked to keep it there.
-	IsUnstored() bool
 
 	// MayHaveProgram reports false only if the ledger is known to have no program of this name.
 	// Unlike Visit, it does not wait while the ledger is busy.
@@ -76,3 +77,22 @@ type Ledger interface {
 
 // isDurable reports whether there is a ledger that outlives this hub.
 func isDurable(stored Ledger) bool { return stored != nil && stored.OutlivesHub() }
+
+// unstoredRemedy ends the refusals for isUnstored.
+const unstoredRemedy = "start each hub with --dir data, or with --dir :memory: to accept that it ends with the hubs"
+
+// isUnstored reports whether a state or a durable run would be only in memory, although the user has not asked for that.
+func (srv *Server) isUnstored(stored Ledger) bool {
+	return !srv.cfg.AcceptsMemory && (stored == nil || !stored.IsStored())
+}
+
+// refuseUnstoredState returns why this hub must not begin a state, or "".
+func (srv *Server) refuseUnstoredState(stored Ledger) string {
+	switch {
+	case !srv.isUnstored(stored):
+		return ""
+	case stored == nil:
+		return "the hub cannot store the state: enable JetStream in its NATS, or start the hub with --dir :memory: to accept that the state ends with the hub"
+	}
+	return "the hub has no directory to store the state in: " + unstoredRemedy
+}

@@ -112,13 +112,16 @@ func (srv *Server) locate(query proto.ProgramQuery, stored Ledger, found ledgerP
 	answer.TTL, answer.Level = uint64(srv.cfg.TTL.Milliseconds()), srv.cfg.Level
 	answer.Capabilities = proto.AllCapabilities()
 	outlivesHub := isDurable(stored)
+	isNew := !found.isRun && !isState && !inMemory // what began under release 0.5.0 continues where it is
 	switch {
 	case !query.Heap:
 		answer.Refusal = fmt.Sprintf("its build is below feature level %d: build it with release %s of DistGear or a later one", proto.MinLevel, proto.MinRelease)
 	case query.Copy && (found.isRun || inMemory) && !isState:
 		answer.Refusal = program.NameHasHome
-	case query.Durable && outlivesHub && stored.IsUnstored() && !found.isRun && !isState && !inMemory: // what runs already continues
-		answer.Refusal = "it is to be durable, and the hubs have no directories; start them with --dir data, or with --dir :memory: to accept that it ends with them"
+	case query.Copy && isNew && srv.isUnstored(stored):
+		answer.Refusal = srv.refuseUnstoredState(stored)
+	case query.Durable && outlivesHub && isNew && srv.isUnstored(stored):
+		answer.Refusal = "it is to be durable, and the hubs have no directories: " + unstoredRemedy
 	case query.Copy && outlivesHub:
 		answer.Prefix, answer.Durable = srv.prefix, true
 	case query.Copy:

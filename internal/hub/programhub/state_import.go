@@ -165,6 +165,9 @@ func (w *importWriter) locate() error {
 	}
 
 	stored, _ := srv.host.Ledger()
+	if reason := srv.refuseUnstoredState(stored); reason != "" {
+		return status.StateErrorf(status.Conflict, "%s", reason)
+	}
 	w.durable = isDurable(stored)
 	return nil
 }

@@ -37,9 +37,9 @@ type Placer struct {
 	// IsAlone says that the node lists no other members: they can only be commands of operators.
 	IsAlone bool
 
-	// AnyName and AnyLabels let a node that is alone match targets with other names or labels than its own, so that a
+	// MatchesAll lets a node that is alone match targets with other names or labels than its own, so that a
 	// program written for a cluster runs in one process.
-	AnyName, AnyLabels bool
+	MatchesAll bool
 }
 
 // Members returns the known members, sorted by name.
@@ -66,14 +66,14 @@ func (p *Placer) Places() []Place {
 // not admitted yet. avoid is the life that was just tried.
 func (p *Placer) Find(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	v := p.View()
-	switch {
-	case p.AnyName && t.Name != "":
-		return p.Here, nil
-	case p.AnyLabels:
+	if p.MatchesAll {
+		if t.Name != "" {
+			return p.Here, nil
+		}
 		t.Labels = nil
 	}
 	if p.IsAlone && (t.Name != "" && t.Name != p.Here.Node || t.Name == "" && !t.Matches(p.Labels)) {
-		return Place{}, fmt.Errorf("%w: %s is not this process, which is alone: set DISTGEAR_HUB to join its cluster, or unset DISTGEAR_NAME and DISTGEAR_LABELS to run everything here",
+		return Place{}, fmt.Errorf("%w: %s is not this process, which is alone: set DISTGEAR_HUB to join its cluster, or give it no Name and no Labels (DISTGEAR_NAME, DISTGEAR_LABELS) to run everything here",
 			fault.ErrNoNode, t.String())
 	}
 	if t.Name != "" {
@@ -128,7 +128,7 @@ func (p *Placer) noHandlerError(v PlaceView, kind, with string) error {
 // A leaving node finishes that work, so it runs these commands itself if no other node can.
 func (p *Placer) FindStep(t Target, kind string, joining cluster.NodeName, avoid transport.ID) (Place, error) {
 	at, err := p.Find(t, kind, joining, avoid)
-	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.AnyLabels) {
+	if err != nil && t.Name == "" && p.Draining() && p.Offers(kind) && (t.Matches(p.Labels) || p.MatchesAll) {
 		return p.Here, nil
 	}
 	return at, err

@@ -7,7 +7,7 @@ type harmlessWarning struct{ pkg, message, why string }
 const (
 	asksAgain    = "the node asks again; until the hub responds its lease runs out, and it then refuses and cancels work"
 	reconnects   = "the node keeps trying; meanwhile operations wait, or fail as never run or unknown"
-	dropsCommand = "a caller that gets no report asks for it, and learns that its command never ran or has an unknown outcome"
+	dropsCommand = "a caller that gets no report asks for it, and learns that its command never ran or has an unknown outcome; Send promises no delivery"
 	onlyForHubs  = "only a hub with peers uses the setting, and the data is at the hub that this process is told to use"
 )
 
@@ -26,8 +26,8 @@ var harmlessWarnings = []harmlessWarning{
 	{"internal/config/settings", "common lists %s, which is inside", "the directory is local, as the other setting asks"},
 	{"internal/config/settings", "MemoryBudget has no effect", "the hub keeps everything, and refuses changes near its memory limit"},
 	{"internal/config/settings", "TLSOptional has no effect", "the setting could only admit more connections without TLS"},
-	{"internal/config/settings", "Credentials have no effect", "a hub without a token or rights listens only on loopback"},
-	{"internal/config/settings", "Dir holds only what does not fit", "NATS stores the ledger, and the hub refuses to start if only the directory has one"},
+	{"internal/config/settings", "Credentials have no effect", "the hub has TLS or listens only on loopback; otherwise CheckPlacement returns an error"},
+	{"internal/config/settings", "Dir holds only what does not fit", "NATS stores the ledger, and Join fails if the directory has work or data of another"},
 	{"internal/config/settings", "Route has no effect", onlyForHubs},
 	{"internal/config/settings", "Peers has no effect", onlyForHubs},
 

@@ -25,8 +25,11 @@ import (
 var (
 	echo = &distgear.Action[string, string]{Name: "echo", Do: func(_ context.Context, in string) (string, error) { return in, nil }}
 
-	// order ends at once, unless its input is "unpaid".
+	// order succeeds immediately, unless its input is "void" or "unpaid".
 	order = &distgear.Event[string, string]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		if in == "void" {
+			return "", distgear.Permanent(errors.New("the order is void"))
+		}
 		if in != "unpaid" {
 			return in, nil
 		}
@@ -154,6 +157,10 @@ func TestDir_IsNotLeftBehind(t *testing.T) {
 		`open tasks of executor "mail"`: func(n *distgear.Node) error {
 			return errOf(executor.Submit(ctx, durableTasks.New(n, "mail"), echo, "a", executor.Delay(testkit.Patience)))
 		},
+		"failed runs": func(n *distgear.Node) error {
+			_, _ = must.Raise(t, n, order, "void").Wait(ctx)
+			return nil
+		},
 		"schedules": func(n *distgear.Node) error {
 			return schedule.EveryWith(ctx, n, "yearly", "@yearly", order, "desk", schedule.Config{})
 		},
@@ -180,6 +187,52 @@ func TestDir_BesideAHubIsHarmless(t *testing.T) {
 	must.OK(t, n.TellRun(ctx, "o-1", distgear.Signal{Name: "paid"}))
 }
 
+func TestDir_UsedAfterItsCopyIsNotLeftBehind(t *testing.T) {
+	ctx := t.Context()
+	use := func(cfg distgear.Config, item string) {
+		n := join(ctx, t, cfg)
+		must.OK(t, errors.Join(shared.NewMap[string, int](n, "stock").Store(ctx, item, 1), n.Leave(ctx)))
+	}
+	restore := func(from, to string) error {
+		return errOf(hub.Restore(ctx, from, to, hub.RestoreConfig{Logger: testcluster.Quiet()}))
+	}
+
+	for name, move := range map[string]func(from, to string) error{
+		"cp":      func(from, to string) error { return os.CopyFS(to, os.DirFS(from)) },
+		"restore": restore,
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, moved := t.TempDir(), filepath.Join(t.TempDir(), "moved")
+			use(distgear.Config{Dir: dir}, "desk")
+			must.OK(t, move(dir, moved))
+			use(distgear.Config{Dir: moved, Serve: "127.0.0.1:0"}, "lamp")
+			beside := distgear.Config{Dir: dir, Hub: join(ctx, t, distgear.Config{Dir: moved, Serve: "127.0.0.1:0"}).HubURL()}
+			join(ctx, t, beside)
+
+			use(distgear.Config{Dir: dir}, "chair")
+			for range 2 { // the first check changes nothing
+				must.Fail(t, errOf(tryJoin(ctx, t, beside)), distgear.ErrInvalid, `the map "stock"`, "used after")
+			}
+		})
+	}
+
+	t.Run("backup", func(t *testing.T) {
+		dir, backup, moved := t.TempDir(), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "moved")
+		old := fillDir(t, func(n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) })
+		must.OK(t, os.CopyFS(dir, os.DirFS(old)))
+
+		n := join(ctx, t, distgear.Config{Dir: dir, Serve: "127.0.0.1:0"})
+		must.OK(t, hub.Backup(ctx, backup, hub.BackupConfig{URLs: n.HubURL(), Logger: testcluster.Quiet()}))
+		must.OK(t, errors.Join(errOf(order.Raise(ctx, n, "unpaid")), n.Leave(ctx), restore(backup, moved)))
+
+		url := join(ctx, t, distgear.Config{Dir: moved, Serve: "127.0.0.1:0"}).HubURL()
+		must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Dir: dir, Hub: url})), distgear.ErrInvalid, "used after")
+		for range 2 { // the first check is no use of the directory
+			join(ctx, t, distgear.Config{Dir: old, Hub: url})
+		}
+	})
+}
+
 func TestDir_WithDataOneLevelDownIsRefused(t *testing.T) {
 	used, outer := fillDir(t, func(*distgear.Node) error { return nil }), t.TempDir()
 	must.OK(t, os.Rename(used, filepath.Join(outer, "data")))
@@ -202,13 +255,18 @@ func TestJoin_RefusesSettingsThatWouldBeIgnored(t *testing.T) {
 func TestAlone_WithAnIdentityStandsOnlyForItself(t *testing.T) {
 	call := func(n *distgear.Node, on distgear.Target) error { return errOf(echo.Call(t.Context(), n, on, "")) }
 
-	anyone := join(t.Context(), t, distgear.Config{Name: "web-1", Labels: map[string]string{"zone": "a"}})
+	anyone := join(t.Context(), t, distgear.Config{})
 	must.OK(t, errors.Join(call(anyone, distgear.On("db-1")), call(anyone, distgear.Any("zone=b"))))
 
+	named, labelled := join(t.Context(), t, distgear.Config{Name: "web-1"}), join(t.Context(), t, distgear.Config{Labels: map[string]string{"zone": "a"}})
 	t.Setenv("DISTGEAR_NAME", "web-1")
 	t.Setenv("DISTGEAR_LABELS", "zone=a")
-	n := join(t.Context(), t, distgear.Config{})
-	must.OK(t, errors.Join(call(n, distgear.On("web-1")), call(n, distgear.Any("zone=a")), call(n, distgear.Any())))
-	must.Fail(t, call(n, distgear.On("db-1")), distgear.ErrNoNode, "DISTGEAR_HUB")
-	must.Fail(t, call(n, distgear.Any("zone=b")), distgear.ErrNoNode, "DISTGEAR_HUB")
+	assigned := join(t.Context(), t, distgear.Config{})
+
+	must.OK(t, errors.Join(call(labelled, distgear.Any("zone=a")), call(assigned, distgear.Any("zone=a"))))
+	for _, n := range []*distgear.Node{named, labelled, assigned} {
+		must.OK(t, errors.Join(call(n, distgear.On(n.Name())), call(n, distgear.Any())))
+		must.Fail(t, call(n, distgear.On("db-1")), distgear.ErrNoNode, "DISTGEAR_HUB")
+		must.Fail(t, call(n, distgear.Any("zone=b")), distgear.ErrNoNode, "DISTGEAR_HUB")
+	}
 }
