@@ -15,8 +15,7 @@ import (
 )
 
 // Only the writer answers doctor and scrapes, so every hub repeats a report of itself to the others.
-// Reports bypass the ledger, since they matter most when a hub cannot use its log. Hubs of earlier
-// releases do not subscribe to them.
+// Reports bypass the ledger, since they matter most when a hub cannot use its log.
 
 const (
 	hubReportSubject  = ".hubs"

@@ -124,7 +124,7 @@ func (c *call) continuesRefusedBatch() bool {
 	return c.op.Verb == proto.VerbQueuePut && c.op.A > proto.PutIsNew && proto.PutAfter(c.refusedPuts[c.ses.id]) >= c.op.A
 }
 
-// isNestedSubmission reports whether accepted work submits runs or tasks. Older nodes show that only by a depth.
+// isNestedSubmission reports whether accepted work submits runs or tasks. The logs of earlier releases show that only by a depth.
 func isNestedSubmission(op *proto.Op) bool {
 	hasDepth := op.A&proto.SubmitRuns == 0 && op.B > 0
 	return op.Verb == proto.VerbTaskSubmit && (op.A&proto.SubmitByWork != 0 || hasDepth)

@@ -42,7 +42,7 @@ const (
 	EntryQuiet                        // a session that works for executors is silent, and its tasks go to others
 	EntryClock                        // the wall clock of the writer's hub
 	EntryRead                         // while the hub's disk is full: asks for what the log contains; a VerbOpen names the object, and a ReadOnly operation follows
-	EntryCluster                      // the cluster's level, and the beginning of a term; older hubs ignore it
+	EntryCluster                      // the cluster's level, and the beginning of a term
 )
 
 // NoSession is the session of entries that belong to none.
@@ -83,7 +83,7 @@ func AppendEntry(b []byte, e *Entry) []byte {
 		b = binary.AppendUvarint(b, e.TTL)
 		b = binenc.AppendBytes(b, e.Name)
 		if e.KnowsFull {
-			b = append(b, 1) // an older hub ignores it
+			b = append(b, 1)
 		}
 	case EntryMembers:
 		b = append(b, e.Decisions...)

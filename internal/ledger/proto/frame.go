@@ -13,7 +13,7 @@ import (
 //	output = code handle req num aux key val
 //
 // Integers are uvarints; key and val are a uvarint length and as many bytes. A frame that is Full has the byte 0xff instead
-// of outputs. An older node, which does not know that byte, finds no output in it.
+// of outputs.
 
 // FrameType is the second byte of a frame.
 type FrameType uint8

@@ -30,8 +30,7 @@ func AppendPressure(b []byte, p Pressure) []byte {
 const NoMemoryReason = "a hub is near its memory limit, or lacks disk space for waiting work, and refuses to store more, so nothing was done: " +
 	"consume or delete data, let runs and tasks finish or cancel them, or give the hub more memory or disk (see distgear doctor)"
 
-// NoMemory returns the answer to an operation that is refused under a Pressure. Older nodes take it for a
-// refusal because of the feature level: they report that nothing was done, with the reason.
+// NoMemory returns the answer to an operation that is refused under a Pressure.
 func NoMemory(p Pressure) Output {
 	return Output{Code: machine.Invalid, Num: uint64(p), Aux: AuxReason}
 }
@@ -45,15 +44,15 @@ func RefusedUnder(code machine.Code, num, aux uint64) Pressure {
 }
 
 // ByWork is added to the Handle of an operation that accepted work sends again after it was refused for lack of
-// memory. Older hubs would not find the object, but they never refuse in that way.
+// memory.
 const ByWork = 1 << 32
 
-// SubmitByWork is a flag in A of VerbTaskSubmit, which says that accepted work submits. Older hubs ignore it.
+// SubmitByWork is a flag in A of VerbTaskSubmit, which says that accepted work submits.
 const SubmitByWork = 1 << 16
 
 // PutIsNew is A of a VerbQueuePut or VerbSpaceWrite that may be refused for lack of memory. With zero, the
 // operation may give back what its node has taken and could not deliver, and a refusal would lose that.
-// Nodes of 0.4.0 and earlier always send zero.
+// The logs of 0.4.0 and earlier always have zero.
 const PutIsNew = 1
 
 // PutAfter returns A of a VerbQueuePut that continues a batch, whose first put had the request number first.
@@ -61,7 +60,7 @@ const PutIsNew = 1
 func PutAfter(first uint64) uint64 { return PutIsNew + first }
 
 // AskForMemory returns an operation without an object that is refused if a new task with that ID would be.
-// Otherwise it is answered Invalid, also by older hubs.
+// Otherwise it is answered Invalid.
 func AskForMemory(executor, id string) Op {
 	return Op{Verb: VerbTaskWatch, Key: []byte(id), Val: []byte(executor)}
 }

@@ -38,7 +38,7 @@ const (
 const DeleteFlagBits = 8
 
 // AuxPauses is Aux of the output that gives an owner of runs the targets of all pauses, in Val. It follows each change,
-// and the owner's first offer if there are pauses. Older nodes ignore it.
+// and the owner's first offer if there are pauses.
 const AuxPauses = 96
 
 // MaxPauses is how many pauses there may be. Their targets must fit into one output.

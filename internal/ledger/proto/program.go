@@ -53,7 +53,6 @@ type ProgramQuery struct {
 	Process uint32 `json:"process,omitempty"` // unless 0, the answer is to name this process of the run
 	Heap    bool   `json:"heap,omitempty"`    // false only from a build of release 0.2.0, which the hub refuses
 	Copy    bool   `json:"copy,omitempty"`    // the name is that of a state of copies; the hub ignores Durable
-
 }
 
 // ProgramAnswer answers a ProgramQuery.

@@ -42,9 +42,9 @@ type Query struct {
 	Kind     string `json:"kind,omitempty"`     // only tasks of this action
 	Key      string `json:"key,omitempty"`      // only tasks with this key
 
-	Text string `json:"text,omitempty"` // only values whose keys contain it, in any case; older hubs ignore it
+	Text string `json:"text,omitempty"` // only values whose keys contain it, in any case
 
-	Runs *RunQuery `json:"runs,omitempty"` // the tasks are runs, and are searched; older hubs ignore it
+	Runs *RunQuery `json:"runs,omitempty"` // the tasks are runs, and are searched
 
 	Target *runlog.PauseTarget `json:"target,omitempty"` // of QueryPauses: see PausesPage
 }

@@ -21,7 +21,7 @@ const (
 	maxDiagnoses      = 16 << 20 // bytes of all copies
 )
 
-// CopyReport is the part of a Report that only a copy has. Such a Report has no State, so an older hub ignores it.
+// CopyReport is the part of a Report that only a copy has. Such a Report has no State.
 type CopyReport struct {
 	PID       int    `json:"pid,omitempty"`
 	Version   string `json:"version,omitempty"`

@@ -11,7 +11,7 @@ import (
 const (
 	ListStates = "list"
 	ShowState  = "show"
-	ShowShape  = "shape" // ShowState without keys and values; a verb of its own, which an older hub refuses
+	ShowShape  = "shape" // ShowState without keys and values
 	StateLocks = "locks"
 	DropState  = "drop"
 	HandOver   = "handover"
@@ -165,7 +165,7 @@ type MovingLocks struct {
 	Locks []MovingLock `json:"locks"`
 	More  bool         `json:"more,omitempty"`
 
-	// Held is StateCopies.Held. It is nil from an older hub.
+	// Held is StateCopies.Held.
 	Held     []LongLock `json:"held,omitzero"`
 	MoreHeld bool       `json:"more_held,omitempty"`
 }

@@ -16,8 +16,7 @@ type Registered interface {
 	RegisteredName() string
 }
 
-// valuePrefix returns the beginning of the entry of a chain that has the value of a registered error. Older nodes take
-// the entry for a sentinel that matches nothing, and pass it on.
+// valuePrefix returns the beginning of the entry of a chain that has the value of a registered error.
 func valuePrefix(e Registered) string { return "distgear value:" + strconv.Quote(e.RegisteredName()) }
 
 // addValue adds the value of an error to its report. If that is impossible, the message says why: errors.As would

@@ -13,7 +13,6 @@ import (
 )
 
 // longDelayPrefix begins an entry of an error's chain that carries a delay too long for AfterMS.
-// Older nodes take the entry for a sentinel that matches nothing.
 const longDelayPrefix = "distgear after ms:"
 
 // RetryAfter returns the delay before the next attempt that the handler asked for, or zero.

@@ -18,8 +18,7 @@ import (
 	"github.com/distgear/distgear/internal/net/transport/wire"
 )
 
-// kindSameInput asks a node whether two inputs of an event have the same value. Nodes of earlier
-// versions reply that they do not handle the kind.
+// kindSameInput asks a node whether two inputs of an event have the same value.
 const kindSameInput = "_alike"
 
 // compareTimeout limits the wait for the reply to kindSameInput.

@@ -28,7 +28,7 @@ func refusal(reason string) error {
 }
 
 // reportRefusal tells the hubs if a would-be member has been refused, so that they can tell home.
-// The run's own state cannot do that: it has to be the same at hubs of earlier releases.
+// The run's own state cannot do that: it has to be the same when the log of an earlier release is replayed.
 func (p *Process) reportRefusal(ctx context.Context, cfg *Config, err error) {
 	if !errors.Is(err, ErrRefused) || cfg.Role == Home || cfg.Role == Copy || cfg.Bypass != nil || cfg.Visits {
 		return

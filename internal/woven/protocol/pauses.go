@@ -4,7 +4,7 @@ package protocol
 // docs/adr/pauses.md has the reasons.
 //
 // Each message has one of the constants below as its Needs, and the number of the pause as its Count. A copy sends a Notice, and
-// only in answer, so an older hub never gets one.
+// only in answer.
 
 // AboutPause is the kind of the hub's messages. A copy of release 0.3.0 would die of a new kind, and ignores this one.
 const AboutPause = Stuck

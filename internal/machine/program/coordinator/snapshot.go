@@ -10,7 +10,7 @@ import (
 	"github.com/distgear/distgear/internal/woven/protocol"
 )
 
-// The first byte of a machine's stored state. Older hubs can read that of a run without a heap.
+// The first byte of a machine's stored state.
 const (
 	versionWithoutHeap = 1
 	versionWithHeap    = 2

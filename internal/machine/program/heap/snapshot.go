@@ -191,7 +191,7 @@ func (c *codec) machine(h *Machine) {
 	c.commit(&h.commit)
 	c.collector(&h.collector)
 
-	// The state of a run with a home ends here, as older hubs expect.
+	// The state of a run with a home ends here.
 	if c.reads {
 		h.ofCopies = len(c.r.Rest) > 0
 	}
@@ -215,7 +215,7 @@ func (c *codec) copies(h *Machine) {
 	c.text(&h.refusal.reason)
 	c.check(&h.check)
 
-	// A state without a retired copy ends here, as older hubs expect.
+	// A state without a retired copy ends here.
 	if len(c.r.Rest) > 0 || slices.ContainsFunc(h.processes, func(p *process) bool { return p.retired }) {
 		for _, p := range h.processes {
 			c.flags(&p.retired)
@@ -238,7 +238,7 @@ func (c *codec) check(x *check) {
 	})
 }
 
-// processes has each process of a run with a home at the index of its number, where older hubs look for it.
+// processes has each process of a run with a home at the index of its number.
 func (c *codec) processes(h *Machine) {
 	stored := h.processes
 	if !h.ofCopies {

@@ -48,14 +48,13 @@ func appendResumed(b []byte, value string) []byte {
 	return AppendReport(b, resumeSlot, 0, &Report{Payload: []byte(value)})
 }
 
-// countPrefix begins the element of a report's error chain that carries Done and Total. Older nodes take it for an
-// error that nothing matches, and ignore it in a report that is OK.
+// countPrefix begins the element of a report's error chain that carries Done and Total.
 const countPrefix = "distgear progress:"
 
 // WithProgress returns a report with the last progress of its attempt. Only a failure takes the value, since no
 // attempt follows a success. WithProgress does not change the error of rep.
 //
-// The value is the last element of the error's chain, and a flag says so. An older node passes the chains of
+// The value is the last element of the error's chain, and a flag says so. A node passes the chains of
 // errors on to its own callers but not their flags, so no command inherits the value of one that it has called.
 func WithProgress(rep Report, p Progress) Report {
 	withValue := p.Value != "" && rep.Outcome != OK && (rep.Error == nil || rep.Error.Flags&HasProgress == 0)

@@ -104,7 +104,7 @@ type Command struct {
 }
 
 // StartReserved is the Start of a raised event whose ID the raiser has chosen. The destination reserves the ID
-// before it begins the run. The flags are all taken, and for an older node this is a deadline that never comes.
+// before it begins the run. The flags are all taken, and as a deadline this never comes.
 const StartReserved = math.MaxInt64
 
 // NeedsReservation reports whether c is a raised event with StartReserved.
