@@ -218,6 +218,9 @@ func (c Config) newCore(n *distgear.Node, api *nodeapi.Node, name string) *core 
 
 	e.fast = tasks.NewFastQueue(api, name, limits, c.Refuse, c.grace())
 	e.queue = e.fast
+	if c.Durable && api.Ledger.Alone() {
+		e.fast.KeepFailed(limits.RetainFailed)
+	}
 	if c.needsSoleSubmitter() && !api.IsAlone {
 		e.sole = &soleSubmitter{turn: make(chan struct{}, 1)}
 	}
@@ -443,8 +446,9 @@ type BatchEnd struct {
 }
 
 // AwaitBatch waits until all tasks submitted so far with the given [Batch] have ended, and counts
-// their outcomes. An ended batch is kept for the longest [Retain] of its tasks. If one has failed, it is
-// kept for Config.RetainFailed, or seven days if that is zero. Tasks that come meanwhile add to its counts.
+// their outcomes. An ended batch is kept until AwaitBatch has returned its counts, for at most seven days, and
+// at least for the longest [Retain] of its tasks. If one has failed, it is kept for Config.RetainFailed, or seven days if
+// that is zero. Tasks that come meanwhile add to its counts.
 //
 // The error is [ErrNoBatch] if the batch has had no task, or is no longer kept.
 func (e *Executor) AwaitBatch(ctx context.Context, batch string) (BatchEnd, error) {

@@ -99,6 +99,12 @@ func (o Ops) changeTask(ctx context.Context, executor string, id TaskID, verb ui
 	if err != nil {
 		return err
 	}
+	if q := o.memoryQueue(executor); q != nil && verb == tasks.RetryTask && t.mayBeRetried() {
+		if err = q.RetryEnded(ctx, string(id)); errors.Is(err, taskqueue.ErrNotRetried) {
+			err = fmt.Errorf("%w: %w", ErrState, err)
+		}
+		return err
+	}
 	if err := t.checkAllowed(verb); err != nil {
 		return err
 	}
@@ -141,13 +147,14 @@ func (t *TaskInfo) hasEnded() bool {
 	return slices.Contains([]string{"ok", "failed", "cancelled", "late"}, t.State)
 }
 
+func (t *TaskInfo) mayBeRetried() bool { return t.State == "parked" || t.hasEnded() && t.State != "ok" }
+
 // checkAllowed returns ErrState if the task's state or class forbids verb.
 func (t *TaskInfo) checkAllowed(verb uint64) error {
-	ended := t.hasEnded()
-	participle, allowed := "cancelled", !ended
+	participle, allowed := "cancelled", !t.hasEnded()
 	switch verb {
 	case tasks.RetryTask:
-		participle, allowed = "retried", t.State == "parked" || ended && t.State != "ok"
+		participle, allowed = "retried", t.mayBeRetried()
 	case tasks.ParkTask:
 		participle = "parked"
 	}
@@ -170,6 +177,15 @@ func (t *TaskInfo) checkAllowed(verb uint64) error {
 // durableQueue returns a handle on an executor's queue in the ledger, without changing its limits.
 func (o Ops) durableQueue(executor string) *tasks.DurableQueue {
 	return tasks.NewDurableQueue(nodeapi.Of(o.node), executor, tasks.Limits{}, false)
+}
+
+// memoryQueue returns the queue of a durable executor in a process that is alone and works in memory, or else nil.
+func (o Ops) memoryQueue(executor string) *tasks.FastQueue {
+	api := nodeapi.Of(o.node)
+	if e, ok := api.Existing(coreKey(executor)).(*core); ok && e.cfg.Durable && api.Ledger.Alone() {
+		return e.fast
+	}
+	return nil
 }
 
 // sendRequest asks a node to change its in-memory queue, and waits for the answer.

@@ -132,7 +132,7 @@ func (r *taskRepair) prepare(ctx context.Context) error {
 	if sources[0].node == "" {
 		r.queue = r.durableQueue(r.executor)
 	}
-	if r.spec.Action == record.RepairDelete {
+	if r.spec.Action == record.RepairDelete && r.memoryQueue(r.executor) == nil {
 		if r.queue == nil {
 			return fmt.Errorf("%w: executor %q is not durable, so the hubs have none of its tasks", distgear.ErrInvalid, r.executor)
 		}
@@ -268,22 +268,27 @@ func (r *taskRepair) readTask(ctx context.Context, id string) (TaskInfo, error) 
 func (r *taskRepair) apply(ctx context.Context, t *TaskInfo) error {
 	isWaiting := func(state string) bool { return state == "delayed" || state == "ready" }
 	wanted, cancels := r.spec.Filter.State, r.spec.Action == record.RepairCancel
+	deletes, inMemory := r.spec.Action == record.RepairDelete, r.memoryQueue(r.executor)
 	switch ended := t.hasEnded(); {
 	case wanted != "" && wanted != t.State && !(wanted == "ended" && ended) && !(isWaiting(wanted) && isWaiting(t.State)):
 		return repair.ErrNoMatch
 	case cancels && ended:
 		return repair.Skip("it has ended")
-	case !cancels && t.Class == Fast:
+	case !cancels && t.Class == Fast && inMemory == nil:
 		return repair.Skip("it is not durable")
-	case r.deleter != nil && !ended:
+	case deletes && !ended:
 		return repair.Skip("it has not ended: cancel it first")
 	case r.deleter != nil:
 		_, err := r.deleter.Delete(ctx, string(t.ID), repair.Descendants{}, nil)
 		return err
-	case !cancels && t.checkAllowed(tasks.RetryTask) != nil:
+	case !cancels && !deletes && !t.mayBeRetried():
 		return repair.Skip("it is " + t.State)
 	case r.spec.DryRun:
 		return nil
+	case deletes:
+		return inMemory.DeleteEnded(string(t.ID))
+	case !cancels && inMemory != nil:
+		return inMemory.RetryEnded(ctx, string(t.ID))
 	case t.Class == Fast:
 		return r.Cancel(ctx, r.executor, t.ID)
 	case cancels:

@@ -123,7 +123,7 @@ func (h *Health) checkFailedTasks(e *tasks.ExecutorInfo) {
 	ago := func(t tasks.Trouble) time.Duration { return time.Duration(max(e.Now-t.At, 0)) * time.Millisecond }
 	recent := slices.DeleteFunc(slices.Clone(e.LastFailed), func(t tasks.Trouble) bool { return ago(t) >= failureNews })
 	count := max(len(recent), e.States["failed"]+e.States["late"])
-	if e.Node != "" || count == 0 {
+	if e.Node != "" && !e.KeepsFailed || count == 0 {
 		return
 	}
 

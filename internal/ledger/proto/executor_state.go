@@ -52,7 +52,9 @@ type ExecutorState struct {
 
 	Sealed []taskqueue.SealedBacklog `json:"sealed,omitempty"` // from LevelWorkflows on
 
-	Untaken int `json:"untaken,omitempty"` // runs that have ended with signals that nobody has acknowledged; from LevelStrict on
+	KeepsFailed bool `json:"keeps_failed,omitempty"` // the queue is in a node's memory, and stands in for a durable one
+
+	Untaken int `json:"untaken,omitempty"` // runs that have ended with signals that no operator has acknowledged; from LevelStrict on
 
 	SealedReplies map[string]int `json:"sealed_replies,omitempty"` // of runs: how many stored replies need each key, by its ID
 

@@ -23,7 +23,7 @@ func (x *Executor) retentionOf(t *task, r runlog.Retention) int64 {
 	return r.For(t.Outcome)
 }
 
-// isUnattended reports whether an ended task has failed, and nobody has asked for its end.
+// isUnattended reports whether an ended task has failed, and no caller or operator has asked for its end.
 func (x *Executor) isUnattended(t *task) bool {
 	if !x.strict || !t.HasFailed() {
 		return false

@@ -14,10 +14,15 @@ type batch[V any] struct {
 	ok, failed int
 	endedAt    int64 // when the last task ended, while pending is 0
 	watchers   []machine.Who
+	unread     bool // the batch has ended, and no watcher has had its counts since
 
 	keptUntil int64 // when the last result expires that has a Spec.Retain; 0: none has
 	recheckAt int64 // the time of its entry in Machine.lastingBatches; 0: it has none
 }
+
+// maxUnreadBatches is the number of lasting batches from which on an unread one is kept no longer than others. A
+// program that never awaits its batches must not fill the executor with them.
+const maxUnreadBatches = 100_000
 
 // lastingBatch is a batch that is kept beyond Limits.Retain, until a time at least.
 type lastingBatch = keyTimer
@@ -58,6 +63,11 @@ func (m *Machine[V]) taskLeftBatch(out *Out[V], b *batch[V]) {
 	for _, who := range b.watchers {
 		b.notify(out, who)
 	}
+	if len(b.watchers) > 0 {
+		m.markRead(b)
+	} else {
+		b.unread = m.idRules.Strict && b.ok > 0
+	}
 	b.watchers, b.endedAt = nil, m.now
 
 	m.endedBatches = append(m.endedBatches, endedBatch{b.name, m.now})
@@ -84,6 +94,17 @@ func (b *batch[V]) notify(out *Out[V], who machine.Who) {
 	out.addDetails(BatchFinished, who, Details[V]{Text: b.name, OK: b.ok, Failed: b.failed})
 }
 
+// markRead records that a watcher has the counts of a batch, which then expires after Limits.Retain unless it is kept.
+func (m *Machine[V]) markRead(b *batch[V]) {
+	at := max(b.keptUntil, addTime(m.now, m.limits.retain()))
+	if b.unread && b.recheckAt > at {
+		m.lastingBatches.remove(slices.Index(m.lastingBatches, lastingBatch{b.recheckAt, b.name}))
+		b.recheckAt = at
+		m.lastingBatches.push(lastingBatch{at, b.name})
+	}
+	b.unread = false
+}
+
 // forgetOldestBatch forgets the batch that ended first, unless it got other tasks since.
 func (m *Machine[V]) forgetOldestBatch() {
 	ended := m.endedBatches[0]
@@ -105,17 +126,22 @@ func (m *Machine[V]) keepBatchWith(t *Task[V]) {
 
 	// Otherwise a later task would begin the batch anew, and AwaitBatch would count no failure.
 	if b := t.rare.batch; m.idRules.Strict && t.HasFailed() && t.Batch() != "" {
-		b.keptUntil = max(b.keptUntil, addTime(m.now, cmp.Or(m.limits.RetainFailed, failedBatchRetain)))
+		b.keptUntil = max(b.keptUntil, addTime(m.now, cmp.Or(m.limits.RetainFailed, batchRetain)))
 	}
 }
 
 // forgetUnlessKept forgets a batch whose Limits.Retain is over, or moves it to lastingBatches.
 func (m *Machine[V]) forgetUnlessKept(b *batch[V]) {
-	if b.keptUntil <= m.now {
+	until := b.keptUntil
+	if b.unread && len(m.lastingBatches) < maxUnreadBatches { // its submitter may only have paused
+		until = max(until, addTime(b.endedAt, batchRetain))
+	}
+
+	if until <= m.now {
 		delete(m.batches, b.name)
 		return
 	}
-	b.recheckAt = b.keptUntil
+	b.recheckAt = until
 	m.lastingBatches.push(lastingBatch{b.recheckAt, b.name})
 }
 
@@ -139,6 +165,7 @@ func (m *Machine[V]) WatchBatch(out *Out[V], who machine.Who, name string) {
 		(&batch[V]{name: name}).notify(out, who)
 	case b.pending == 0:
 		b.notify(out, who)
+		m.markRead(b)
 	default:
 		b.watchers = append(b.watchers, who)
 	}

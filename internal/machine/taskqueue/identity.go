@@ -131,20 +131,24 @@ func (t *Task[V]) sums() Sums {
 // IDRules are the rules for IDs and batches that logs below feature level 12 do without. They are not part of the
 // state: the host sets them before each operation.
 type IDRules struct {
-	// Strict compares batches too, and keeps a batch for as long as its failures count.
+	// Strict compares batches too, and keeps a batch that has a failure or is unread.
 	Strict bool
 
 	// Retain is how long a task whose ID was chosen is kept if neither its Spec nor the Limits say, in ms.
 	// 0: as any other task.
 	Retain int64
+
+	// RetainFailed is how long a machine without a Keeper keeps a failed task, with or without an ID, in ms.
+	// 0: as any other task.
+	RetainFailed int64
 }
 
 // DurableRetain is the IDRules.Retain of a durable executor: a day, in ms.
 const DurableRetain = 24 * 3_600_000
 
-// failedBatchRetain is how long a batch with a failed task is kept if Limits.RetainFailed is 0, in ms. No operator
-// can delete a batch, so it must expire.
-const failedBatchRetain = 7 * DurableRetain
+// batchRetain is how long an unread batch is kept, and one with a failed task if Limits.RetainFailed is 0, in ms. No
+// operator can delete a batch, so it must expire.
+const batchRetain = 7 * DurableRetain
 
 // SetIDRules sets the rules of the operations that follow.
 func (m *Machine[V]) SetIDRules(r IDRules) { m.idRules = r }
@@ -157,15 +161,32 @@ func (m *Machine[V]) conflicts(known *Task[V], submitted Identity) bool {
 	return known.Identity().Excludes(submitted)
 }
 
-// retainChosenID applies IDRules.Retain to a task that has just ended.
-func (m *Machine[V]) retainChosenID(t *Task[V]) {
+// applyIDRules applies the retentions of the IDRules to a task that has just ended.
+func (m *Machine[V]) applyIDRules(t *Task[V]) {
+	if m.keepsAsFailed(t) {
+		t.needRare().retainFailed = m.idRules.RetainFailed
+	}
 	if m.idRules.Retain != 0 && m.limits.Retain == 0 && t.ID != "" && !t.Generated {
 		t.needRare().retain = cmp.Or(t.needRare().retain, m.idRules.Retain)
 	}
 }
 
-// MarksLabel is the label, with the value "1", of a worker that adds Grant.Sum to idempotency keys.
+func (m *Machine[V]) keepsAsFailed(t *Task[V]) bool {
+	return m.idRules.RetainFailed != 0 && t.HasFailed()
+}
+
+// MarksLabel is the label, with the value "1", of a worker that adds checksums to idempotency keys.
 const MarksLabel = "_marks"
+
+// AllWorkersMark reports whether each worker that offers a kind has MarksLabel.
+func (m *Machine[V]) AllWorkersMark(kind string) bool {
+	for _, w := range m.dispatch.workers {
+		if w.kinds[kind] && w.offer.Labels[MarksLabel] == "" {
+			return false
+		}
+	}
+	return true
+}
 
 // KeySum returns the checksum that belongs into the task's idempotency key; 0: the key is the ID alone.
 func (t *Task[V]) KeySum() uint64 {

@@ -157,7 +157,7 @@ func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 	m.noteEnded(t)
 	m.dispatch.leaveGate(t)
 	m.dispatch.setHoldsKey(t, false)
-	m.retainChosenID(t)
+	m.applyIDRules(t)
 	m.applyRetention(t)
 	m.recordFailed(t)
 	m.reportMove(out, t, 0, MoveFinished)
@@ -174,7 +174,7 @@ func (m *Machine[V]) end(out *Out[V], t *Task[V], o Outcome, why Cause) {
 		}
 	}
 
-	if t.ID == "" {
+	if t.ID == "" && !m.keepsAsFailed(t) {
 		m.forget(t)
 	} else {
 		m.retain(t)

@@ -40,6 +40,9 @@ const (
 	taskMarked = 1 << 6 // rareFields.marked
 )
 
+// batchUnread is batch.unread, as a bit of keptUntil that no time has.
+const batchUnread = 1 << 63
+
 // The flags of a machine.
 const (
 	machineLimitsSet = 1 << iota
@@ -158,7 +161,11 @@ func (w *writer[V]) batches(m *Machine[V]) {
 		w.uint(uint64(b.ok), uint64(b.failed), uint64(b.endedAt))
 		w.b = machine.AppendWhos(w.b, b.watchers)
 		if m.deployRules {
-			w.uint(uint64(b.keptUntil), uint64(b.recheckAt))
+			kept := uint64(b.keptUntil)
+			if b.unread {
+				kept |= batchUnread
+			}
+			w.uint(kept, uint64(b.recheckAt))
 		}
 	}
 
@@ -430,7 +437,9 @@ func (r *restorer[V]) batches() {
 		b.ok, b.failed, b.endedAt = int(r.Uint(math.MaxInt32)), int(r.Uint(math.MaxInt32)), r.time()
 		b.watchers = machine.ReadWhos(&r.Reader)
 		if m.deployRules {
-			b.keptUntil, b.recheckAt = r.time(), r.time()
+			kept := r.Uvarint()
+			r.require(kept&^batchUnread <= MaxTime)
+			b.keptUntil, b.unread, b.recheckAt = int64(kept&^batchUnread), kept&batchUnread != 0, r.time()
 		}
 		if b.recheckAt != 0 {
 			m.lastingBatches.push(lastingBatch{b.recheckAt, name})

@@ -207,6 +207,9 @@ func (t *Task[V]) HasFailed() bool {
 	return t.State == Ended && t.Outcome != OK && t.Cause != CauseCancelled
 }
 
+// SetValue replaces the value of a task that has ended, in a machine that has no shelf and takes no snapshots.
+func (t *Task[V]) SetValue(v V) { t.val = v }
+
 // ResetLosses forgets the workers that were lost with the task, because its present worker makes
 // progress.
 func (t *Task[V]) ResetLosses() { t.losses = 0 }

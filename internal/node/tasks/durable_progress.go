@@ -22,7 +22,7 @@ type leaseProgress struct {
 	lease taskqueue.Lease
 }
 
-// progressList holds encoded progress that travels as one operation. Older hubs do not read the checkpoints.
+// progressList holds encoded progress that travels as one operation.
 type progressList struct{ counts, checkpoints []byte }
 
 // with returns the list with one more element.

@@ -190,7 +190,7 @@ func (q *ledgerQueue) handleWatchAnswer(e *durableEntry, o *proto.Output) {
 			q.rejectOtherWork(e)
 		}
 
-		// The value is empty if there was no progress yet, or if an older hub does not send it.
+		// The value is empty if there was no progress yet.
 		if a, err := taskqueue.ParseProgressNotice(o.Val); err == nil && len(o.Val) > 0 {
 			e.eachJob(func(j *Job) { j.SetProgress(a.Done, a.Total) })
 		}

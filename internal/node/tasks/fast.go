@@ -48,6 +48,7 @@ type FastQueue struct {
 	ending         atomic.Int64 // jobs whose tasks have ended, but whose End has not returned
 	awaited        atomic.Bool  // idle is not nil
 	leaving        atomic.Bool  // the node leaves, or has left; set under mu
+	unreadFailures atomic.Int64 // see noteFailure
 
 	mu        sync.Mutex
 	state     any // see stateOf
@@ -63,6 +64,7 @@ type FastQueue struct {
 	bypassOpen   bool        // see fast_bypass.go
 	adopting     bool        // the tasks that the machine leases are running already
 	paused       bool
+	keepsFailed  bool // see KeepFailed
 	remotes      map[transport.ID]*remoteNode
 
 	pending      int           // tasks that were accepted and have not ended

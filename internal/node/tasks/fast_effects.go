@@ -245,6 +245,7 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 		return // reported again for a second handle
 	}
 	j.finished = true
+	hasFailed := t.State == taskqueue.Parked || t.HasFailed()
 	if t.Outcome == taskqueue.OK {
 		j.checkpoint.Store(nil)
 	}
@@ -270,7 +271,9 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 		j.cause = fmt.Errorf("%w: task %s of %s", fault.ErrUnknown, j.ID(), j.spec.Kind)
 	}
 
-	f.noteIfDropped(j)
+	if !f.noteIfDropped(j) && hasFailed {
+		f.noteFailure(j)
+	}
 	if j.counted {
 		f.pending--
 	}

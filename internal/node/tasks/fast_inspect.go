@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
@@ -104,6 +105,7 @@ func (f *FastQueue) executorState() proto.ExecutorState {
 	defer f.unlock()
 	f.closeBypass()
 	st := proto.NewExecutorState(f.name, stateOf(f))
+	st.KeepsFailed = f.keepsFailed
 
 	now := f.now()
 	if f.lastSample.at == 0 || now-f.lastSample.at >= 500 {
@@ -155,12 +157,7 @@ func (f *FastQueue) completeLocked(st *proto.TaskState) {
 func (f *FastQueue) inspectTask(id string, cancel bool) (st proto.TaskState, ok bool) {
 	f.mu.Lock()
 	f.closeBypass()
-	t := stateOf(f).Find(id)
-	if origin, number, named := strings.Cut(id, "."); t == nil && named && origin == strconv.FormatUint(f.origin, 36) {
-		if n, err := strconv.ParseUint(number, 36, 64); err == nil {
-			t = stateOf(f).FindNumber(n)
-		}
-	}
+	t := f.findTask(id)
 	if t == nil {
 		f.unlock()
 		return st, false
@@ -178,6 +175,17 @@ func (f *FastQueue) inspectTask(id string, cancel bool) (st proto.TaskState, ok 
 		st.Val = in
 	}
 	return st, true
+}
+
+// findTask returns the task with an ID or generated name, or nil.
+func (f *FastQueue) findTask(id string) *taskqueue.Task[*Job] {
+	t := stateOf(f).Find(id)
+	if origin, number, named := strings.Cut(id, "."); t == nil && named && origin == strconv.FormatUint(f.origin, 36) {
+		if n, err := strconv.ParseUint(number, 36, 64); err == nil {
+			t = stateOf(f).FindNumber(n)
+		}
+	}
+	return t
 }
 
 // nodeNameLocked returns the name of a worker's node, or "" if the worker is gone.

@@ -72,6 +72,7 @@ func (l *fastListener) Left() {
 		f.timer.Stop()
 	}
 	f.noteDropped(f.pending) // they still run on other nodes, or ignore their cancellation
+	f.reportFailures()
 	batches := f.batches
 	f.batches = nil
 	f.cancel()
@@ -149,17 +150,20 @@ func (f *FastQueue) stopSparing() {
 	f.dropUnstarted(fault.ErrLeft)
 }
 
-// noteIfDropped records a task that has ended because the node leaves: it never started, or was cancelled.
-func (f *FastQueue) noteIfDropped(j *Job) {
+// noteIfDropped records a task that has ended because the node leaves: it never started, or was cancelled. It reports
+// whether the task is such a one.
+func (f *FastQueue) noteIfDropped(j *Job) bool {
 	if !f.leaving.Load() || f.batches == nil || !j.counted { // Left has counted the tasks that end after it
-		return
+		return false
 	}
 
 	r := j.lastReport
 	wasCut := j.cause == nil && r != nil && r.Error != nil && r.Error.Flags&fault.Cancelled != 0
-	if wasCut || errors.Is(j.cause, fault.ErrLeft) {
-		f.noteDropped(1)
+	if !wasCut && !errors.Is(j.cause, fault.ErrLeft) {
+		return false
 	}
+	f.noteDropped(1)
+	return true
 }
 
 func (f *FastQueue) noteDropped(count int) {

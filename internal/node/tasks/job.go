@@ -37,7 +37,7 @@ type Spec = taskqueue.Spec
 // Job is a task as its submitter sees it; the task's future waits for it. Call Init first. A Job is
 // safe for concurrent use, and must not be copied.
 //
-// A Job ends once, by End, on whichever goroutine learns the outcome. mu guards only the three
+// A Job ends once, by End, on whichever goroutine learns the outcome. mu guards only the four
 // fields after it, and is not held while waiters and listeners are notified.
 type Job struct {
 	spec    *Spec // shared with other jobs; read-only
@@ -55,6 +55,7 @@ type Job struct {
 	waiter    *waiter       // the first goroutine in Wait
 	ended     chan struct{} // for all others; made by Done
 	listeners []Listener
+	isAwaited bool // a caller has waited for the job, and so has its error or has given up
 
 	byWork  bool        // a task, an action or a handler has submitted it
 	needed  atomic.Bool // an action or a handler waits for it
@@ -80,6 +81,8 @@ type entry struct {
 	finished   bool           // the task has ended; Job.End follows
 	leader     *Job           // for a second handle: the Job that is the task
 	cause      error          // the job's error if there is no lastReport, such as why it was cancelled
+
+	unreadIn atomic.Pointer[FastQueue] // the queue that counts the job's error as unread, if any; not under its mu
 }
 
 // attemptReport is the report of an attempt, with the node that ran it.
@@ -227,6 +230,9 @@ func (j *Job) Err() error {
 	if !j.hasEnded.Load() {
 		return nil
 	}
+	if j.err != nil {
+		j.noteRead()
+	}
 	return j.err
 }
 
@@ -256,7 +262,7 @@ func (j *Job) Wait(ctx context.Context, q Queue, waiters *sync.Pool) error {
 	if !ok {
 		w = &waiter{make(chan struct{}, 1)}
 	}
-	j.waiter = w
+	j.waiter, j.isAwaited = w, true
 	j.mu.Unlock()
 
 	err := j.wait(ctx, w)
@@ -296,6 +302,7 @@ func (j *Job) wait(ctx context.Context, w *waiter) error {
 func (j *Job) Done() <-chan struct{} {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.isAwaited = true
 	if j.ended == nil {
 		j.ended = make(chan struct{})
 		if j.hasEnded.Load() {
@@ -310,7 +317,7 @@ func (j *Job) Notify(l Listener) {
 	j.mu.Lock()
 	over := j.hasEnded.Load()
 	if !over {
-		j.listeners = append(j.listeners, l)
+		j.listeners, j.isAwaited = append(j.listeners, l), true
 	}
 	j.mu.Unlock()
 

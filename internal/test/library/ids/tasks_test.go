@@ -170,13 +170,26 @@ func TestBatch_IsNeverForgottenSilently(t *testing.T) {
 		submit(t, ex, load, true, executor.Batch("good"))
 		submit(t, ex, load, false, executor.Batch("bad"))
 		time.Sleep(10 * time.Second)
+		submit(t, ex, load, true, executor.Batch("good"))
+		submit(t, ex, load, true, executor.Batch("bad"))
+		time.Sleep(10 * time.Second)
+
+		wantEnd := func(batch string, want executor.BatchEnd) {
+			t.Helper()
+			end, err := ex.AwaitBatch(t.Context(), batch)
+			must.OK(t, err)
+			must.Equal(t, "the counts of "+batch, end, want)
+		}
+		for range 2 {
+			wantEnd("good", executor.BatchEnd{OK: 2})
+			wantEnd("bad", executor.BatchEnd{OK: 1, Failed: 1})
+		}
+
+		// Once its counts were returned, only a failure keeps a batch beyond Retain.
+		time.Sleep(10 * time.Second)
 		_, err = ex.AwaitBatch(t.Context(), "good")
 		must.Fail(t, err, executor.ErrNoBatch)
-
-		submit(t, ex, load, true, executor.Batch("bad"))
-		end, err := ex.AwaitBatch(t.Context(), "bad")
-		must.OK(t, err)
-		must.Equal(t, "a batch that has paused after a failure", end, executor.BatchEnd{OK: 1, Failed: 1})
+		wantEnd("bad", executor.BatchEnd{OK: 1, Failed: 1})
 	})
 }
 
