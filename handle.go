@@ -78,9 +78,8 @@ func (c *Command) Decode(v any) error {
 // request. The Do and the Undo of a step have different keys; see [StepIdempotencyKey]. The key is empty
 // for a plain [Action.Call] and outside of handlers.
 //
-// If the raiser or submitter has chosen the ID, the key of a step or task has a checksum of the run's or task's input.
-// So an ID that is used again after its retention or a deletion gets the same keys only with the same input. In the
-// handler of a durable event, which must have no effects of its own, the key is the run's ID.
+// If the raiser or submitter has chosen the ID, the key of a handler, step or task has a checksum of the run's or task's
+// input. So an ID that is used again after its retention or a deletion gets the same keys only with the same input.
 //
 // DistGear chooses this key, and its form may change. It is unrelated to the key that [Key] and [WithKey] set for [Limits].
 func IdempotencyKey(ctx context.Context) string {

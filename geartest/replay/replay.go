@@ -56,6 +56,7 @@ type Journal struct {
 	Units [][]byte     `json:"units"`
 	Round uint64       `json:"round,omitempty"` // see distgear.Run.Round
 	Key   string       `json:"key,omitempty"`   // see distgear.Run.Key
+	Mark  string       `json:"mark,omitempty"`  // follows Run in the handler's distgear.IdempotencyKey
 }
 
 // A Difference explains why a handler cannot resume a run: the run would be parked, or end immediately.
@@ -134,7 +135,7 @@ func (j *Journal) Check(ctx context.Context, hs ...distgear.Handler) error {
 	stop := func() bool { return false }
 	defer func() { stop() }()
 	newContext := func() *runner.Context {
-		run := &runner.Context{CommandKey: string(j.Run)}
+		run := &runner.Context{CommandKey: string(j.Run) + j.Mark}
 		stop()
 		stop = context.AfterFunc(ctx, func() { run.Cancel(context.Canceled) })
 		return run

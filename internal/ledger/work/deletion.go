@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/base/sealed"
@@ -66,10 +65,7 @@ func (x *Executor) DeletedAt(id string) int64 {
 // loadOperatorState is called when the executor gets its table.
 func (x *Executor) loadOperatorState() {
 	x.loadPauses()
-	for key := range x.table.From(keyDeleted) {
-		x.mayHaveDeleted = strings.HasPrefix(key, keyDeleted)
-		break
-	}
+	x.mayHaveDeleted, x.mayHaveRequests = x.hasKeyWith(keyDeleted), x.hasKeyWith(keyRequests)
 }
 
 // deleteEnded handles proto.OperatorDelete.

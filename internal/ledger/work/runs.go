@@ -47,7 +47,7 @@ func (x *Executor) sweepRuns() {
 
 // sendRunFields sends what a lease has no place for to the session that is about to get it.
 func (x *Executor) sendRunFields(c *Call, to machine.Who, t *taskqueue.Task[string], r *runlog.Run) {
-	if extension := x.appendKeySum(r.LeaseExtension(), t, r); extension != nil {
+	if extension := x.leaseExtension(t, r); extension != nil {
 		c.Ledger.Emit(to, &proto.Output{Code: machine.Message, Aux: proto.AuxRunFields, Num: t.Number, Val: extension})
 	}
 }
@@ -101,7 +101,7 @@ func (x *Executor) viewExtension(c *Call, t *task) (key []byte) {
 		} else if c.Workflows && len(c.Op.Val) > 0 {
 			key = r.AppendSignalsToReseal(nil, sealed.KeyID(c.Op.Val))
 		}
-		extension = r.AppendTalkView(extension)
+		extension = r.AppendTalkView(r.AppendHandlerSum(extension))
 	}
 	return runlog.AppendViewExtension(key, extension)
 }

@@ -1,6 +1,13 @@
 package work
 
-import "github.com/distgear/distgear/internal/machine/runlog"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"strings"
+
+	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/machine/runlog"
+)
 
 // raisedSignal returns the signal of the submission that is being applied.
 func (x *Executor) raisedSignal(c *Call) (m runlog.Message, ok bool) {
@@ -11,23 +18,110 @@ func (x *Executor) raisedSignal(c *Call) (m runlog.Message, ok bool) {
 	return m, ok
 }
 
-// appendKeySum appends the checksum for a run's idempotency keys to the extension of its lease, if it has one.
+// keySum returns the checksum for a run's idempotency keys, or 0 if they have none.
 //
 // A child has that of its root. Its ID comes again with the root's, and its own input may then be the same.
-func (x *Executor) appendKeySum(extension []byte, t *task, r *runlog.Run) []byte {
+func (x *Executor) keySum(t *task, r *runlog.Run) uint64 {
 	if !r.MarksKeys() {
-		return extension
+		return 0
 	}
 
 	if id, isChild := rootOf(t.ID); isChild {
 		root := x.queue.Find(id)
 		if root == nil || x.runs[root.Number] == nil { // the root is not durable, and has marked the child's ID
-			return extension
+			return 0
 		}
 		r = x.runs[root.Number]
 	}
 	if !r.MarksKeys() { // the root is from before the feature level
-		return extension
+		return 0
 	}
-	return runlog.AppendKeySum(extension, r.Sum())
+	return r.Sum()
+}
+
+// leaseExtension returns the runlog.LeaseFields of a run that is being leased, or nil if it needs none.
+//
+// The first lease fixes the key of the handler. That stays the ID alone if the run may pass to an owner of release
+// 0.5.0, which knows no other.
+func (x *Executor) leaseExtension(t *task, r *runlog.Run) []byte {
+	sum := x.keySum(t, r)
+	switch {
+	case !r.NeedsHandlerSum():
+	case sum != 0 && x.queue.AllWorkersMark(t.Kind()):
+		r.SetHandlerSum(sum + r.FirstRound()) // a signal may raise another run with the same input
+	default:
+		r.SetHandlerSum(0)
+	}
+
+	if sum == 0 {
+		return r.LeaseExtension()
+	}
+	return runlog.AppendKeySum(r.LeaseExtension(), sum)
+}
+
+// keyRequests is followed by the hash of an ID whose run has asked for approvals. The value is when the entry expires,
+// in ms, and the runlog.Requests. The next run with that ID counts on from them, so it takes no decision that was
+// meant for the earlier run.
+const keyRequests = "Za"
+
+// requestsRetention is how long such an entry outlasts the end of its run, in ms.
+const requestsRetention = 366 * 86_400_000
+
+func requestsKey(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return keyRequests + string(sum[:16])
+}
+
+// readRequests returns the value of an entry with keyRequests, or zeros if there is none.
+func (x *Executor) readRequests(key string) (until int64, all runlog.Requests) {
+	value, ok := x.table.Get(key)
+	if !ok {
+		return 0, ""
+	}
+	r := binenc.NewReader([]byte(value))
+	until = r.Int()
+	return until, runlog.Requests(r.Rest())
+}
+
+// rememberRequests is called when a run has ended. Each entry has one expiry, which extendRequests moves.
+func (x *Executor) rememberRequests(c *Call, t *task, r *runlog.Run) {
+	if t.Generated || r.Requests() == "" {
+		return
+	}
+
+	x.ensureTable(c)
+	key, until := requestsKey(t.ID), x.queue.Now()+requestsRetention
+	if earlier, _ := x.readRequests(key); earlier == 0 {
+		x.expireAt(until, key)
+	}
+	x.table.Put(key, string(binary.AppendUvarint(nil, uint64(until)))+string(r.Requests()))
+	x.mayHaveRequests = true
+}
+
+// inheritRequests is called for a new run whose ID was chosen.
+func (x *Executor) inheritRequests(t *task, r *runlog.Run) {
+	if !x.mayHaveRequests {
+		return
+	}
+	if _, all := x.readRequests(requestsKey(t.ID)); all != "" {
+		r.InheritRequests(all)
+	}
+}
+
+// extendRequests keeps an entry with keyRequests that a later run has renewed, and reports whether it has.
+func (x *Executor) extendRequests(key string) bool {
+	until, _ := x.readRequests(key)
+	if until <= x.queue.Now() {
+		return false
+	}
+	x.expireAt(until, key)
+	return true
+}
+
+// hasKeyWith reports whether the table has a key with a prefix.
+func (x *Executor) hasKeyWith(prefix string) bool {
+	for key := range x.table.From(prefix) {
+		return strings.HasPrefix(key, prefix)
+	}
+	return false
 }

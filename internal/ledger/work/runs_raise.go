@@ -78,6 +78,7 @@ func (x *Executor) beginRuns(c *Call) {
 
 		if c.Strict && !t.Generated {
 			r.MarkKeys()
+			x.inheritRequests(t, r)
 		}
 
 		x.addChild(t)

@@ -34,6 +34,9 @@ func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Rais
 	t.Generated = false                                    // before the task is open again: it no longer belongs to a schedule
 	x.renewTask(t, r, laterRound(t, next.Input, next.Key)) // first, because the queue weighs an ended run once more
 	r.Restart(next)
+	if c.Strict {
+		r.MarkKeys()
+	}
 	if c.Checks {
 		r.NoteInheritedSignals()
 	}
@@ -92,6 +95,7 @@ func (x *Executor) settleEnded(c *Call) bool {
 			continue
 		}
 
+		x.rememberRequests(c, t, r)
 		if next, ok := r.NextRaise(); !x.beginRetrial(c, t, r) && ok {
 			x.restartRun(c, t, r, &next)
 			r.SpendRaise()

@@ -29,6 +29,8 @@ const (
 type talkState struct {
 	signalsDue   int64   // the time in the first key with keySignalExpiry; 0: there is none
 	endedTalkers []*task // see settleEnded; empty between calls
+
+	mayHaveRequests bool // the table may have a key with keyRequests; it spares most raises the lookup
 }
 
 func signalIDKey(t *task, id string) string {
@@ -211,6 +213,9 @@ func (x *Executor) expireSignals(most int) {
 func (x *Executor) extendKey(key string) bool {
 	if strings.HasPrefix(key, keyDebounce) {
 		return x.extendDebounce(key)
+	}
+	if strings.HasPrefix(key, keyRequests) {
+		return x.extendRequests(key)
 	}
 	if strings.HasPrefix(key, keySuperseded) {
 		return x.extendSuperseded(key)

@@ -31,6 +31,7 @@ type LeaseFields struct {
 
 	EarlierRequests Requests // of the rounds before this one
 	KeySum          uint64   // for the idempotency keys of the run's steps; 0: they have none
+	HandlerSum      uint64   // see Run.SetHandlerSum
 }
 
 // SetRaisedVersion records the version of the event that has raised the run.
@@ -96,7 +97,7 @@ func (r *Run) LeaseExtension() (b []byte) {
 	if r.extra != nil && r.extra.epochBase != 0 {
 		b = binenc.AppendUintField(b, tagEpochBase, r.extra.epochBase)
 	}
-	return r.appendArrivalsField(r.appendRoundFields(AppendLabelsField(b, r.Labels())))
+	return r.appendArrivalsField(r.appendRoundFields(AppendLabelsField(r.AppendHandlerSum(b), r.Labels())))
 }
 
 // ParseLeaseFields is the inverse of LeaseExtension.
@@ -111,6 +112,7 @@ func ParseLeaseFields(extension []byte) LeaseFields {
 
 		EarlierRequests: requestsField(extension, tagEarlierRequests),
 		KeySum:          binenc.UintField(extension, tagKeySum),
+		HandlerSum:      binenc.UintField(extension, tagHandlerSum),
 		Arrivals:        string(arrivalsField(extension)),
 	}
 }
@@ -136,6 +138,9 @@ func (r *Run) extension() (b []byte) {
 	if r.marksKeys {
 		b = binenc.AppendUintField(b, tagMarksKeys, 1)
 	}
+	if r.handlerSum != 0 {
+		b = binenc.AppendUintField(b, tagHandlerSum, r.handlerSum)
+	}
 
 	var forks []byte
 	for _, id := range r.Forks() {
@@ -151,7 +156,7 @@ func (r *Run) restoreExtension(extension []byte) {
 	r.restoreTalk(extension)
 	fields := ParseLeaseFields(extension)
 	r.version = uint32(fields.RaisedVersion)
-	r.marksKeys = binenc.UintField(extension, tagMarksKeys) != 0
+	r.marksKeys, r.handlerSum = binenc.UintField(extension, tagMarksKeys) != 0, fields.HandlerSum
 	r.SetLabels(fields.Labels)
 	if fields.EpochBase != 0 {
 		r.ensureExtra().epochBase = fields.EpochBase

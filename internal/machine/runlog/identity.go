@@ -16,13 +16,32 @@ const (
 	tagRequests
 	tagEarlierRequests
 	tagRaisingSignalSums
+	tagHandlerSum
 )
 
-// MarkKeys records that the idempotency keys of the run's steps are to have a checksum of the input.
-func (r *Run) MarkKeys() { r.marksKeys = true }
+// MarkKeys records that the idempotency keys of a new run are to have a checksum of the input.
+func (r *Run) MarkKeys() { r.marksKeys, r.handlerSum = true, 0 }
 
 // MarksKeys reports whether MarkKeys was called.
 func (r *Run) MarksKeys() bool { return r.marksKeys }
+
+// noHandlerSum is how a run records that the key of its handler is its ID alone.
+const noHandlerSum = 1
+
+// NeedsHandlerSum reports whether SetHandlerSum has yet to be called.
+func (r *Run) NeedsHandlerSum() bool { return r.marksKeys && r.handlerSum == 0 }
+
+// SetHandlerSum records the checksum in the idempotency key of the run's handler; 0: it has none. Unlike Sum, it
+// stays when the input is encrypted anew.
+func (r *Run) SetHandlerSum(sum uint64) { r.handlerSum = max(sum, noHandlerSum) }
+
+// AppendHandlerSum appends that checksum to the extension of a lease or a view, if there is one.
+func (r *Run) AppendHandlerSum(extension []byte) []byte {
+	if r.handlerSum <= noHandlerSum {
+		return extension
+	}
+	return binenc.AppendUintField(extension, tagHandlerSum, r.handlerSum)
+}
 
 // AppendKeySum appends LeaseFields.KeySum to the extension of a lease.
 func AppendKeySum(extension []byte, sum uint64) []byte {
@@ -71,6 +90,15 @@ func (all Requests) find(name string) int {
 
 // SetRequests records the requests of the run so far, which the next round counts on from.
 func (r *Run) SetRequests(all Requests) { r.ensureTalk().requests = all }
+
+// Requests returns what SetRequests or InheritRequests has recorded.
+func (r *Run) Requests() Requests { return r.readTalk().requests }
+
+// InheritRequests makes a new run count on from the requests of an earlier run with its ID.
+func (r *Run) InheritRequests(all Requests) {
+	t := r.ensureTalk()
+	t.requests, t.earlierRequests = all, all
+}
 
 func appendRequests(extension []byte, tag uint64, all Requests) []byte {
 	if all == "" {

@@ -93,7 +93,8 @@ type Run struct {
 	version   uint32    // see SetRaisedVersion
 	extra     *runExtra // nil for most runs
 
-	awaitedBy uint64 // see AddWaiter
+	awaitedBy  uint64 // see AddWaiter
+	handlerSum uint64 // see SetHandlerSum; 0: it was not called
 }
 
 // The flags of a Run.

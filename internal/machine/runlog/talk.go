@@ -189,7 +189,7 @@ func (r *Run) AppendTalkView(b []byte) []byte {
 // ReadTalk sets the round and the status of a view from an extension.
 func (v *View) ReadTalk(extension []byte) {
 	v.Round, v.StatusNumber = binenc.UintField(extension, tagRound), binenc.UintField(extension, tagStatusNumber)
-	v.EarlierRequests = requestsField(extension, tagEarlierRequests)
+	v.EarlierRequests, v.HandlerSum = requestsField(extension, tagEarlierRequests), binenc.UintField(extension, tagHandlerSum)
 	v.Status, _ = binenc.Field(extension, tagStatus)
 }
 

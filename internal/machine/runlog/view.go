@@ -40,6 +40,7 @@ type View struct {
 	Round, StatusNumber uint64
 	Status              []byte
 	EarlierRequests     Requests
+	HandlerSum          uint64
 	ViewKeys
 }
 

@@ -23,7 +23,9 @@ import (
 // the owner cannot take a repeated or late decision for a later request, however it was sent. Finder.Approve only adds
 // that the sender learns of it.
 //
-// The journal has all of them under the first name, as in release 0.5.0, so either release replays the other's.
+// The journal has all of them under the first name, as in release 0.5.0, so either release replays the other's. An owner
+// of that release also waits only for the first name. While one may get the run, a decision is sent under that name, and
+// has its number only in its value.
 
 // approvalPrefix begins the name of the signals that carry an approval or a refusal.
 const approvalPrefix = "approve "
@@ -99,14 +101,33 @@ func (ds *durableState) awaitedSignals(q *SignalQuery, isNew bool) []string {
 	ds.Requests = ds.Requests.With(first, request)
 	ds.ensureTalk().Requests = ds.Requests
 
-	// If an owner of release 0.5.0 has suspended the run for the first name, the decision was sent under that.
-	awaited := numberedSignal(first, request)
 	for i := range ds.Signals {
-		if s := &ds.Signals[i]; isNew && s.Name == first && decisionIn(s.Value).Request == request {
-			s.Name = awaited
+		ds.numberDecision(&ds.Signals[i])
+	}
+	return []string{numberedSignal(first, request)}
+}
+
+// numberDecision renames a decision that was sent under the first name, if it is about the latest request.
+func (ds *durableState) numberDecision(s *journal.Signal) {
+	if request := ds.Requests.Count(s.Name); request > 1 && decisionIn(s.Value).Request == request {
+		s.Name = numberedSignal(s.Name, request)
+	}
+}
+
+// awaitFirstNames lets a decision under the first name wake a run that is about to be suspended. It leaves out a name
+// under which a stale decision is pending, or the run would wake again and again.
+func (ds *durableState) awaitFirstNames(release *journal.Release) {
+	for _, wait := range release.Signals {
+		first, request := cutRequest(wait)
+		if request != 0 && !slices.ContainsFunc(ds.Signals, func(s journal.Signal) bool { return journaledName(s.Name) == first }) {
+			release.Signals = append(release.Signals, first)
 		}
 	}
-	return []string{awaited}
+}
+
+// awaitsLaterRequest reports whether a run waits for a numbered signal that has a first name.
+func awaitsLaterRequest(waits []string, first string) bool {
+	return slices.ContainsFunc(waits, func(wait string) bool { return wait != first && journaledName(wait) == first })
 }
 
 // decisionIn returns the decision that a signal carries, or the zero value.
@@ -136,7 +157,7 @@ func endedRequests(v *runlog.View, first string) (ended []*journal.SignalWait, n
 func numberWaits(v *runlog.View) []string {
 	waits := slices.Clone(v.Waits)
 	for i, wait := range waits {
-		if strings.HasPrefix(wait, approvalPrefix) && journaledName(wait) == wait {
+		if strings.HasPrefix(wait, approvalPrefix) && journaledName(wait) == wait && !awaitsLaterRequest(v.Waits, wait) {
 			_, next := endedRequests(v, wait)
 			waits[i] = numberedSignal(wait, next)
 		}
@@ -176,7 +197,10 @@ func (f Finder) Approve(ctx context.Context, id record.RunID, name string, a rec
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(v.Waits, first) { // see awaitedSignals
+
+	// A suspended run wakes only for the names that it waits for.
+	wakesForFirst, wakesForNumber := slices.Contains(v.Waits, first), awaitsLaterRequest(v.Waits, first)
+	if wakesForFirst == wakesForNumber && !f.Durable.HasOlderOwner(v.Kind) || wakesForNumber && !wakesForFirst {
 		s.Name = numberedSignal(first, request)
 	}
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/audit"
@@ -171,6 +172,9 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 // addWaits adds the signals and the workers that a run waits for to its record.
 func addWaits(rec *record.Run, waits []string) {
 	for _, wait := range waits {
+		if strings.HasPrefix(wait, approvalPrefix) && awaitsLaterRequest(waits, wait) { // see awaitFirstNames
+			continue
+		}
 		if runlog.IsUserSignal(wait) {
 			rec.Waits = append(rec.Waits, wait)
 		} else if kind, labels, ok := runlog.ParseWaitWorker(wait); ok {

@@ -108,6 +108,7 @@ func (ds *durableState) suspendIfIdle(contextEnded bool) {
 		ds.dropUnusedDecisions()
 	}
 
+	ds.awaitFirstNames(release)
 	ds.catchUp()
 	if ds.CanWaitInPlans && ds.journalBytes == 0 && ds.unit.Empty() && len(release.Signals) > 0 {
 		release.Signals = append(release.Signals, runlog.WaitChecked)

@@ -436,6 +436,7 @@ func (r *Run) DeliverSignal(s journal.Signal) {
 		return
 	}
 	ds.lastSignal = s.Number
+	ds.numberDecision(&s)
 
 	if ds.offersSoon { // an earlier signal is held back, and goes first
 		ds.Signals = append(ds.Signals, s)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
@@ -58,7 +59,7 @@ func (c *Client) OfferEvents(events []runlog.Retention, limits ...taskqueue.Kind
 
 // sendOffer sends the ledger the events that this node takes now. It is called with mu held.
 func (c *Client) sendOffer() {
-	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1", taskqueue.StartsLabel: "1", runlog.PausesLabel: "1"}}
+	o := taskqueue.Offer{Kinds: c.offeredKinds(), Slots: c.use.slots(), Labels: map[string]string{runlog.RoundsLabel: "1", taskqueue.StartsLabel: "1", runlog.PausesLabel: "1", taskqueue.MarksLabel: "1"}}
 	switch {
 	case len(c.kept) > 0:
 		o.Kinds = c.kept
@@ -187,8 +188,9 @@ func (c *Client) handleLease(o *proto.Output) error {
 
 	held := c.node.Hold() // before the run is in leases: Drain checks both
 	c.mu.Lock()
-	r.session = c.exec.Session()
+	r.session, r.CommandKey = c.exec.Session(), grant.ID
 	if c.nextLease.number == grant.Number {
+		r.CommandKey += ids.Mark(c.nextLease.HandlerSum)
 		r.granted.RaisedVersion, r.granted.EpochBase = c.nextLease.RaisedVersion, c.nextLease.EpochBase
 		r.granted.EarlierRequests, r.granted.KeySum = c.nextLease.EarlierRequests, c.nextLease.KeySum
 		r.granted.Labels = c.nextLease.Labels
@@ -238,7 +240,6 @@ func (r *ownedRun) Run() {
 	defer r.client.node.Release()
 	r.client.confirmStart(r.lease)
 
-	r.CommandKey = r.granted.ID
 	if err := r.openLease(); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {
 		r.park(err.Error())
 		return

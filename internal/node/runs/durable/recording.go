@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
@@ -21,6 +22,7 @@ type Recording struct {
 	Units [][]byte     `json:"units"`
 	Round uint64       `json:"round,omitempty"`
 	Key   string       `json:"key,omitempty"`
+	Mark  string       `json:"mark,omitempty"`
 }
 
 // Record returns a copy of the input and the journal of a run, decrypted.
@@ -36,7 +38,7 @@ func (c *Client) Record(ctx context.Context, id record.RunID) (*Recording, error
 		return nil, fmt.Errorf("%w: run %s has no journal: it never began, or was large and has ended below feature level 7", fault.ErrInvalid, id)
 	}
 
-	r := &Recording{Event: v.Kind, Run: id, Input: v.Input, Round: v.Round, Key: v.Key}
+	r := &Recording{Event: v.Kind, Run: id, Input: v.Input, Round: v.Round, Key: v.Key, Mark: ids.Mark(v.HandlerSum)}
 	if r.Units, err = runlog.Units(v.Journal); err != nil {
 		return nil, err
 	}

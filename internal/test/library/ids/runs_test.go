@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest/replay"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -22,10 +23,7 @@ const suspension = 3 * time.Second
 func nesting(name string, durable bool, below ...*event) *event {
 	return &event{Name: name, Durable: durable, On: func(ctx context.Context, r *distgear.Run, _ string) ([]string, error) {
 		key, err := keyOf[int]().Run(ctx, r, distgear.Any(), 1)
-		keys := []string{key}
-		if !durable {
-			keys = append(keys, distgear.IdempotencyKey(ctx))
-		}
+		keys := []string{key, distgear.IdempotencyKey(ctx)}
 
 		for _, e := range below {
 			more, failure := e.Run(ctx, r, distgear.Any(), "the same")
@@ -108,6 +106,41 @@ func TestRunID_MarkedKeysLastThroughASuspensionAndARetry(t *testing.T) {
 		defer mu.Unlock()
 		if len(keys) != 4 || keys[0] == "order/1/charge" || keys[1] != keys[0] || keys[2] != keys[0]+"~1" || keys[3] != keys[2] {
 			t.Errorf("keys of a charge and its refund, before and after a retry: %q", keys)
+		}
+	})
+}
+
+func TestRunID_AHandlerKeepsItsKeyUntilASignalRaisesAnotherRun(t *testing.T) {
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+		keys := make(chan string, 3) // one for each call of the handler in a run
+		order := &event{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, item string) ([]string, error) {
+			keys <- distgear.IdempotencyKey(ctx)
+			if item == "" {
+				return nil, nil
+			}
+			if _, err := r.Receive(ctx, "pay"); err != nil {
+				return nil, err
+			}
+			if err := r.Sleep(ctx, suspension); err != nil {
+				return nil, err
+			}
+			return nil, r.Continue("")
+		}}
+		n := start.Handling(order)
+
+		seen := map[string]bool{}
+		for _, item := range []string{"desk", "lamp", "desk"} {
+			must.Result(t, must.Raise(t, n, order, item, distgear.ID("order"), distgear.Signal{Name: "pay", Value: 1}))
+			key := <-keys
+			must.Equal(t, "an earlier run had the key", seen[key], false)
+			seen[key] = true
+			must.Equal(t, "the key after a suspension", <-keys, key)
+			must.Equal(t, "the key in the next round", <-keys, key)
+
+			j, err := replay.Record(t.Context(), n, "order")
+			must.OK(t, err)
+			must.OK(t, j.Check(t.Context(), order))
+			must.Equal(t, "the key in a replay of the journal", <-keys, key)
 		}
 	})
 }
