@@ -23,15 +23,15 @@ import (
 
 // describedHandler is an Action or Event of any type, or a handler that embeds one.
 type describedHandler interface {
-	describe() (function any, input reflect.Type, sharesName bool)
+	describe() (function any, input, result reflect.Type, sharesName bool)
 }
 
-func (a *Action[In, Out]) describe() (function any, input reflect.Type, sharesName bool) {
-	return a.Do, reflect.TypeFor[In](), a.SharesName
+func (a *Action[In, Out]) describe() (function any, input, result reflect.Type, sharesName bool) {
+	return a.Do, reflect.TypeFor[In](), reflect.TypeFor[Out](), a.SharesName
 }
 
-func (e *Event[In, Out]) describe() (function any, input reflect.Type, sharesName bool) {
-	return e.On, reflect.TypeFor[In](), e.SharesName
+func (e *Event[In, Out]) describe() (function any, input, result reflect.Type, sharesName bool) {
+	return e.On, reflect.TypeFor[In](), reflect.TypeFor[Out](), e.SharesName
 }
 
 // traitKinds returns the kinds that announce the traits of handlers. prefix precedes their names.
@@ -44,12 +44,12 @@ func traitKinds(prefix string, hs []Handler) (kinds []string) {
 	for _, h := range hs {
 		traits := members.Traits{Program: program}
 		if d, ok := h.(describedHandler); ok {
-			function, input, sharesName := d.describe()
-			if sharesName {
-				continue
-			}
-			traits.Package = packageOf(function)
+			function, input, result, sharesName := d.describe()
+			traits.Package, traits.Result = packageOf(function), resultTrait(result)
 			traits.Type, traits.Shape = inputTraits(input)
+			if sharesName { // unknown traits differ from none
+				traits = members.Traits{}
+			}
 		}
 
 		for _, kind := range nodeapi.KindsOf(h) {
@@ -96,6 +96,22 @@ func inputTraits(t reflect.Type) (name, shape string) {
 		name, _, _ = strings.Cut(t.Name(), "[")
 	}
 	return name, shape
+}
+
+// resultTrait returns members.Traits.Result. A release may well give a result to a handler that had none.
+func resultTrait(t reflect.Type) string {
+	switch _, shape := inputTraits(t); {
+	case shape == "[]":
+		return ""
+	case strings.HasPrefix(shape, "["), shape == "map":
+		return "object"
+	case strings.Contains(shape, "int"), strings.HasPrefix(shape, "float"):
+		return "number"
+	case shape == "array":
+		return "slice"
+	default:
+		return shape
+	}
 }
 
 // withoutTraits returns the kinds of a member as users see them.
@@ -163,6 +179,19 @@ func (n *Node) claimNames(prefix string, hs []Handler) (release func(), err erro
 			return nil, fmt.Errorf("%w: %w", ErrRefused, refused)
 		}
 	}
+}
+
+// leaveAsStranger implements membership.Config.OnStranger. A node that merely stayed outside the membership would
+// still get durable work from the ledger.
+func (n *Node) leaveAsStranger(reason string) {
+	n.cfg.Logger.Error("this node leaves, because the hub does not admit it again", "reason", reason)
+	go func() { // Leave waits for all other goroutines of the node, and Done reports its end
+		ctx, cancel := context.WithTimeout(context.Background(), hubTimeout)
+		defer cancel()
+		if err := n.Leave(ctx); err != nil {
+			n.cfg.Logger.Error("this node has not left in order", "err", err)
+		}
+	}()
 }
 
 // claimActions implements nodeapi.Execution.ClaimActions.

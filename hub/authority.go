@@ -125,7 +125,7 @@ func (h *instance) startAuthority(ctx context.Context, t *term) (_ *authority, e
 	a := &authority{
 		cfg: &h.cfg, term: t, prefix: h.prefix, log: h.log, conn: h.conn, formerNode: h.formerNode, noLedger: noLedger,
 		pool:    runner.New(),
-		machine: members.FromRoster(members.Config{TTL: h.cfg.TTL, Grace: t.grace(h.cfg.TTL)}, now, t.roster),
+		machine: members.FromRoster(members.Config{TTL: h.cfg.TTL, Grace: t.grace(h.cfg.TTL), HasWork: t.hasWork}, now, t.roster),
 		roster:  t.roster, began: now, proofAskedAt: math.MinInt64 / 2, confirmed: make(chan struct{}, 1),
 		inbox:         make(chan *transport.Inbound, 256), // a round of the loop
 		posted:        make(chan struct{}, 1),

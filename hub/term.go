@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -85,6 +86,19 @@ func (t *term) submit(entry []byte) (taken bool) {
 	t.server.mu.Lock() // newTerm takes mu before the ledger accepts entries of the next term
 	defer t.server.mu.Unlock()
 	return t.server.term == t.number && t.server.submit(entry)
+}
+
+// hasWork implements members.Config.HasWork. If the ledger does not answer in time, it reports true.
+func (t *term) hasWork(handlers []string) bool {
+	if t.server == nil {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
+	defer cancel()
+	found := make(chan bool, 1) // Do may have returned by then
+	err := t.server.ledger.Do(ctx, func() { found <- t.server.state.HasWork(handlers) })
+	return err != nil || <-found
 }
 
 // newTerm begins a term of this hub as the writer. It runs on the state goroutine.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/base/bounds"
@@ -36,6 +37,7 @@ func (s *State) applyDecisions(decisions []byte) {
 		return
 	}
 
+	s.roster.SetKeepingHolders(s.rules.Strict)
 	s.roster.Apply(&d)
 	for i := range d.Changes {
 		s.rememberKinds(d.Changes[i].Member.Kinds)
@@ -122,3 +124,20 @@ func (s *State) RosterVersion() uint64 { return s.roster.Version() }
 
 // Roster returns a copy of the membership.
 func (s *State) Roster() *members.Roster { return s.roster.Clone() }
+
+// HasWork implements members.Config.HasWork. The name of a task's action follows that of its executor and a slash.
+func (s *State) HasWork(handlers []string) bool {
+	kinds := map[string][]string{proto.RunsExecutor: handlers} // by executor
+	for _, handler := range handlers {
+		if name, kind, ok := strings.Cut(handler, "/"); ok {
+			kinds[name] = append(kinds[name], kind)
+		}
+	}
+
+	for name, wanted := range kinds {
+		if x := s.executor(name); x != nil && x.HasWork(wanted) {
+			return true
+		}
+	}
+	return false
+}

@@ -115,6 +115,31 @@ func (x *Executor) Schedules(q proto.Query, now int64) (all []proto.ScheduleStat
 	return all, ""
 }
 
+// HasWork reports whether a worker for one of the kinds may get stored work: a task that has not ended, or has failed
+// and may be retried, a step that waits for a worker, or the next task of a schedule.
+func (x *Executor) HasWork(kinds []string) (found bool) {
+	wanted := map[string]bool{}
+	for _, kind := range kinds {
+		wanted[kind] = true
+	}
+
+	x.queue.EachUnfinished(func(t *task) { found = found || wanted[t.Kind()] })
+	for wait := range x.needs {
+		kind, _, _ := runlog.ParseWaitWorker(wait)
+		limited, _ := runlog.ParseWaitLimit(wait)
+		found = found || wanted[kind] || wanted[limited]
+	}
+	for _, s := range x.queue.Schedules() {
+		found = found || wanted[s.Spec.Kind]
+	}
+
+	hasEnded := func(kind, state string) bool {
+		tasks, _ := x.Tasks(proto.Query{Kind: kind, State: state, Limit: 1}, func(machine.Session) string { return "" })
+		return len(tasks) > 0
+	}
+	return found || slices.ContainsFunc(kinds, func(kind string) bool { return hasEnded(kind, "failed") || hasEnded(kind, "late") })
+}
+
 // Len returns the number of tasks that have not ended.
 func (x *Executor) Len() int { return x.queue.Unfinished() }
 

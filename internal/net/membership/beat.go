@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/net/membership/members"
@@ -333,8 +334,12 @@ func (b *beater) handleBeatReply(a answer) bool {
 // recordRefusal records that the hub has refused this node. A node that was once admitted keeps
 // asking.
 func (b *beater) recordRefusal(reason string) {
-	if b.session.currentStatus().admitted && reason != b.refused {
-		b.session.cfg.Logger.Warn("the hub refused this node, which will ask again", "node", b.session.cfg.Name, "reason", reason)
+	switch cfg := &b.session.cfg; {
+	case !b.session.currentStatus().admitted, reason == b.refused:
+	case cfg.OnStranger != nil && strings.Contains(reason, members.StrangerText):
+		cfg.OnStranger(reason)
+	default:
+		cfg.Logger.Warn("the hub refused this node, which will ask again", "node", cfg.Name, "reason", reason)
 	}
 	b.refused = reason
 	b.session.updateStatus(func(st *status) { st.refused = &RefusedError{Reason: reason} })

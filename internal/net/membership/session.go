@@ -39,6 +39,10 @@ type Config struct {
 	OnTTL    func(time.Duration)   // the hub's time-to-live, when it is known and when it changes; must be quick
 	Logger   *slog.Logger          // nil means slog.Default()
 
+	// OnStranger is called when the hub does not admit a former member again, because another has an unrelated handler
+	// under one of its names. It must be quick.
+	OnStranger func(reason string)
+
 	Level          uint8  // the highest feature level that the node understands
 	OnOtherHistory func() // the hub was restored or has started empty, and lacks what it had; must be quick
 }
@@ -59,7 +63,7 @@ var ErrClosed = errors.New("session: closed")
 // Session is a node's session with the hub. It is safe for concurrent use.
 //
 // Open starts four goroutines, and with TLS one for WatchCertificates. Close waits for them:
-//   - beatLoop joins, beats, renews the lease and calls OnTTL.
+//   - beatLoop joins, beats, renews the lease and calls OnTTL and OnStranger.
 //   - leaseLoop calls OnLapse and OnRenew.
 //   - followLoop maintains the View and calls OnGone.
 //   - notifyLoop calls OnLeft, OnChange and OnBatch.

@@ -22,6 +22,10 @@ type Config struct {
 	Keep  time.Duration // how long a session that is over is remembered; zero: 10 min
 	Init  time.Duration // how long the init event of one member may take, retries included; zero: 30 s
 	Grace time.Duration // extra silence allowed at first to members restored from a Roster; zero: none
+
+	// HasWork reports whether work is stored for a handler with one of the names. It is called only for a member that
+	// brings an unrelated handler. nil: no work is stored.
+	HasWork func(handlers []string) bool
 }
 
 // Machine decides who is a member. Create one with New or FromRoster. It is not safe for concurrent
@@ -48,6 +52,7 @@ type Machine struct {
 	lives       map[uint64]*record
 	names       map[string][]*record // sorted by incarnation
 	losses      []*loss
+	holders     holders
 	restored    bool     // created from a Roster
 	effects     []Effect // of the current operation
 
@@ -62,6 +67,7 @@ type record struct {
 	joinedAt   time.Duration // when it asked to join
 	heardAt    time.Duration // when it last gave a sign of life
 	endedAt    time.Duration // when the session ended
+	kindsAt    time.Duration // when its kinds were last set
 	rev        uint64        // of its kinds
 	initRaised bool          // its init event was given to a handler
 	admitted   bool          // was alive once
@@ -170,6 +176,9 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 	}
 
 	old := m.lives[q.Life]
+	if s := m.joinFault(&q, old); s != "" {
+		return Member{}, nil, &Refusal{Reason: s}
+	}
 	if old != nil && old.member.State.Live() && !old.adopted {
 		if old.member.Name != q.Name {
 			return Member{}, nil, &Refusal{Reason: fmt.Sprintf("this process is a member already, as %q", old.member.Name)}
@@ -181,11 +190,6 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 
 	// A lease from the previous hub can be valid only during this machine's first time-to-live.
 	resume := q.Resume && !m.restored && m.now < m.cfg.TTL && (old == nil || old.adopted && old.member.State.Live())
-	if old == nil && !q.Resume { // a process that has been a member keeps its handlers
-		if s := m.strangerFault(q.Name, q.Kinds, nil); s != "" {
-			return Member{}, nil, &Refusal{Reason: s}
-		}
-	}
 	if resume {
 		m.adoptMembers(q.Life, q.Known)
 		if old != nil {
@@ -203,6 +207,7 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 		},
 		joinedAt: m.now,
 		heardAt:  m.now,
+		kindsAt:  m.now,
 		rev:      q.Rev,
 		resume:   resume,
 	}
@@ -260,7 +265,7 @@ func (m *Machine) SetKinds(now time.Time, life, incarnation uint64, kinds []stri
 	if s := kindsFault(kinds); s != "" {
 		return r.member, nil, &Refusal{Reason: s}
 	}
-	if s := m.strangerFault(r.member.Name, kinds, r.member.Kinds); s != "" && rev > r.rev {
+	if s := m.strangerFault(r.member.Name, kinds, r.member.Kinds, 0); s != "" && rev > r.rev {
 		return r.member, nil, &Refusal{Reason: s}
 	}
 
@@ -279,7 +284,9 @@ func (m *Machine) setKinds(r *record, kinds []string, rev uint64) {
 	slices.Sort(kinds)
 	kinds = slices.Compact(kinds)
 	if !slices.Equal(kinds, r.member.Kinds) {
-		r.member.Kinds = kinds
+		before := r.member
+		r.member.Kinds, r.kindsAt = kinds, m.now
+		m.holders = m.holders.noteChange(&before, &r.member)
 		m.emitChange(r)
 	}
 }
@@ -613,6 +620,7 @@ func (m *Machine) admit(r *record) {
 // endSession ends a session, passes on its name and its jobs, and raises the loss event if an
 // admitted member was lost.
 func (m *Machine) endSession(r *record, s State, reason string) {
+	m.holders = m.holders.noteChange(&r.member, &Member{})
 	r.member.State, r.member.Since, r.member.Reason = s, wallTime(m.lastCall), reason
 	r.endedAt, r.initRaised, r.initJob = m.now, false, job{}
 	m.emitChange(r)

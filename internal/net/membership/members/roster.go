@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,9 @@ type Roster struct {
 	losses      []Member           // members whose loss event is pending
 	recent      []Changed          // the latest changes, for Since
 	weight      int                // of recent
+	holders     holders
+
+	keepsHolders bool // see SetKeepingHolders
 }
 
 const (
@@ -41,6 +45,9 @@ func (r *Roster) Version() uint64 { return r.version }
 
 // Len returns the number of remembered sessions.
 func (r *Roster) Len() int { return len(r.lives) }
+
+// SetKeepingHolders says whether the changes that follow record who gives up a name. It is not part of the state.
+func (r *Roster) SetKeepingHolders(on bool) { r.keepsHolders = on }
 
 // Apply applies decisions. It skips changes that are malformed or out of sequence, and does not keep
 // loads.
@@ -68,6 +75,9 @@ func (r *Roster) applyChange(c *Changed) {
 		return
 	}
 
+	if before := r.lives[m.Life].Member; r.keepsHolders {
+		r.holders = r.holders.noteChange(&before, m)
+	}
 	if r.lives == nil {
 		r.lives = make(map[uint64]Changed)
 	}
@@ -175,7 +185,7 @@ func (r *Roster) Clone() *Roster {
 	for life, m := range r.lives {
 		c.lives[life] = m
 	}
-	c.losses, c.recent = slices.Clone(r.losses), slices.Clone(r.recent)
+	c.losses, c.recent, c.holders = slices.Clone(r.losses), slices.Clone(r.recent), maps.Clone(r.holders)
 	return &c
 }
 
@@ -186,6 +196,7 @@ type rosterJSON struct {
 	Lives       []Changed `json:"lives,omitempty"`
 	Losses      []Member  `json:"losses,omitempty"`
 	Recent      []Changed `json:"recent,omitempty"`
+	Holders     holders   `json:"holders,omitempty"`
 }
 
 // AppendBinary appends the encoding that Restore reads, which is empty before the first change. Equal
@@ -195,7 +206,7 @@ func (r *Roster) AppendBinary(b []byte) []byte {
 		return b
 	}
 
-	data, err := json.Marshal(rosterJSON{r.version, r.incarnation, r.sorted(), r.losses, r.recent})
+	data, err := json.Marshal(rosterJSON{r.version, r.incarnation, r.sorted(), r.losses, r.recent, r.holders})
 	if err != nil {
 		panic("members: a roster of what was JSON is not JSON: " + err.Error())
 	}
@@ -219,6 +230,7 @@ func (r *Roster) Restore(b []byte) error {
 		incarnation: stored.Incarnation,
 		losses:      stored.Losses,
 		recent:      stored.Recent,
+		holders:     stored.Holders,
 		lives:       make(map[uint64]Changed, len(stored.Lives)),
 	}
 	for _, c := range stored.Lives {
@@ -244,7 +256,7 @@ func FromRoster(cfg Config, now time.Time, r *Roster) *Machine {
 		return m
 	}
 
-	m.restored, m.version, m.incarnation = true, r.version, r.incarnation
+	m.restored, m.version, m.incarnation, m.holders = true, r.version, r.incarnation, maps.Clone(r.holders)
 	for _, c := range r.sorted() {
 		rec := &record{
 			member:     c.Member,

@@ -7,7 +7,7 @@ import (
 
 func TestTraits_TellReleasesFromStrangers(t *testing.T) {
 	mail := Traits{Program: "shop", Package: "shop/mail", Type: "Mail", Shape: "[text to]"}
-	text := Traits{Program: "shop", Shape: "string"}
+	text := Traits{Program: "shop", Shape: "string", Result: "string"}
 
 	for _, c := range []struct {
 		name                      string
@@ -15,17 +15,23 @@ func TestTraits_TellReleasesFromStrangers(t *testing.T) {
 		besideFirst, besideSecond string // another handler of each member; empty: none
 		refused                   bool
 	}{
-		{"a field is added", mail, Traits{"shop", "shop/mail", "Mail", "[cc text to]"}, "", "", false},
-		{"the type is renamed", mail, Traits{"shop", "shop/mail", "Letter", "[text to]"}, "order", "", false},
-		{"both", mail, Traits{"shop", "shop/mail", "Letter", "[cc text to]"}, "order", "order", false},
-		{"the module is renamed", mail, Traits{"store", "store/mail", "Mail", "[text to]"}, "order", "order", false},
-		{"the module is renamed, and a field is added", mail, Traits{"store", "store/mail", "Mail", "[cc text to]"}, "", "", false},
-		{"the handler moves to another service", mail, Traits{"mailer", "mailer/send", "Mail", "[text to]"}, "order", "bounce", false},
+		{"a field is added", mail, Traits{"shop", "shop/mail", "Mail", "[cc text to]", ""}, "", "", false},
+		{"the type is renamed", mail, Traits{"shop", "shop/mail", "Letter", "[text to]", ""}, "order", "", false},
+		{"both", mail, Traits{"shop", "shop/mail", "Letter", "[cc text to]", ""}, "order", "order", false},
+		{"the module is renamed", mail, Traits{"store", "store/mail", "Mail", "[text to]", ""}, "order", "order", false},
+		{"the module is renamed, and a field is added", mail, Traits{"store", "store/mail", "Mail", "[cc text to]", ""}, "", "", false},
+		{"the handler moves to another service", mail, Traits{"mailer", "mailer/send", "Mail", "[text to]", ""}, "order", "bounce", false},
 		{"the binary of a plain handler is renamed", text, Traits{Program: "store", Shape: "string"}, "order", "", false},
+		{"the handler moves to another package, and the type is renamed", mail, Traits{"shop", "shop/post", "Letter", "[text to]", ""}, "", "", false},
+		{"both, and a field is added", mail, Traits{"shop", "shop/post", "Letter", "[cc text to]", ""}, "order", "order", false},
+		{"the result changes", text, Traits{Program: "shop", Shape: "string", Result: "object"}, "order", "", false},
+		{"the name is shared", mail, Traits{}, "order", "page", false},
 
-		{"another team in one binary", mail, Traits{"shop", "shop/mail", "Alarm", "[severity text to]"}, "order", "", true},
-		{"another team's only handler", mail, Traits{"ops", "ops/page", "Alarm", "[severity text to]"}, "", "", true},
-		{"another team's type of the same name", mail, Traits{"ops", "ops/page", "Mail", "[pager]"}, "order", "page", true},
+		{"another team's package in one binary", mail, Traits{"shop", "shop/page", "Alarm", "[severity text to]", ""}, "", "", true},
+		{"another team's only plain handler", text, Traits{Program: "ops", Shape: "string", Result: "number"}, "", "", true},
+		{"another team in one binary", mail, Traits{"shop", "shop/mail", "Alarm", "[severity text to]", ""}, "order", "", true},
+		{"another team's only handler", mail, Traits{"ops", "ops/page", "Alarm", "[severity text to]", ""}, "", "", true},
+		{"another team's type of the same name", mail, Traits{"ops", "ops/page", "Mail", "[pager]", ""}, "order", "page", true},
 		{"another team's plain handler", text, Traits{Program: "ops", Shape: "string"}, "order", "page", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -47,5 +53,51 @@ func TestTraits_TellReleasesFromStrangers(t *testing.T) {
 				t.Errorf("the second member's error: %v; want a refusal: %v", err, c.refused)
 			}
 		})
+	}
+}
+
+// Two handlers that are unrelated.
+var (
+	mailKinds  = []string{Traits{Program: "shop", Type: "Mail", Shape: "[to]"}.Kind("notify"), "notify"}
+	alarmKinds = []string{Traits{Program: "ops", Type: "Alarm", Shape: "[severity to]"}.Kind("notify"), "notify"}
+)
+
+func TestTraits_OfALostMemberOutlastItsHub(t *testing.T) {
+	var roster, restored Roster
+	roster.SetKeepingHolders(true)
+	shop := Member{Name: "shop", Life: 1, Incarnation: 1, State: Alive, Kinds: mailKinds}
+	lost := shop
+	lost.State = Lost
+	roster.Apply(&Decisions{Changes: []Changed{{Version: 1, Member: shop}, {Version: 2, Member: lost}, {Version: 3, Member: lost, Dropped: true}}})
+	if err := restored.Restore(roster.AppendBinary(nil)); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, hasWork := range []bool{true, false} {
+		now := time.Unix(1000, 0)
+		m := FromRoster(Config{HasWork: func([]string) bool { return hasWork }}, now, restored.Clone())
+		if _, _, err := m.Join(now, Request{Name: "ops", Life: 2, Kinds: alarmKinds}); (err != nil) != hasWork {
+			t.Errorf("with work: %v; the error: %v", hasWork, err)
+		}
+	}
+}
+
+func TestTraits_AMemberThatWasCutOffLosesATakenName(t *testing.T) {
+	now := time.Unix(1000, 0)
+	m := New(Config{TTL: time.Second}, now)
+	shop := Request{Name: "shop", Life: 1, Kinds: mailKinds}
+	if _, _, err := m.Join(now, shop); err != nil {
+		t.Fatal(err)
+	}
+	for range 50 {
+		now = now.Add(100 * time.Millisecond)
+		m.Tick(now)
+	}
+
+	if _, _, err := m.Join(now, Request{Name: "ops", Life: 2, Kinds: alarmKinds}); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := m.Join(now, shop); err == nil {
+		t.Error("the lost member has joined again beside an unrelated handler")
 	}
 }

@@ -48,3 +48,77 @@ func TestName_IsRefusedToAnUnrelatedHandler(t *testing.T) {
 		network.JoinHub(shop, "next", notify[alarm](), escalate[mail]())
 	})
 }
+
+// whileItsNodeIsDown submits work for the handlers of a node that has left, and returns the hub.
+func whileItsNodeIsDown(t *testing.T, network *testcluster.Network, submitWork func(hub *distgear.Node)) *distgear.Node {
+	hub := network.StartHub("hub", time.Minute)
+	shop := network.JoinHub(hub, "shop", notify[mail](), escalate[mail]())
+	working(t, shop, executor.Config{Durable: true}, notify[mail]())
+	time.Sleep(time.Second)
+	must.OK(t, shop.Leave(t.Context()))
+
+	submitWork(hub)
+	time.Sleep(suspension)
+	return hub
+}
+
+func TestName_StaysTakenWhileItsWorkWaits(t *testing.T) {
+	for name, submitWork := range map[string]func(t *testing.T, n *distgear.Node){
+		"run": func(t *testing.T, n *distgear.Node) { must.Raise(t, n, escalate[mail](), mail{}) },
+		"task": func(t *testing.T, n *distgear.Node) {
+			submit(t, executor.Config{Durable: true}.New(n, "pool"), notify[mail](), mail{})
+		},
+		"failed task": func(t *testing.T, n *distgear.Node) {
+			ex := executor.Config{Durable: true}.New(n, "pool")
+			submit(t, ex, notify[mail](), mail{}, executor.Deadline(time.Now().Add(time.Second)))
+		},
+		"schedule": func(t *testing.T, n *distgear.Node) {
+			must.OK(t, executor.Every(t.Context(), executor.Config{Durable: true}.New(n, "pool"), "digest", "@every 24h", notify[mail](), mail{}))
+		},
+		"step": func(t *testing.T, n *distgear.Node) {
+			order := &distgear.Event[int, int]{Name: "order", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (int, error) {
+				return notify[mail]().Run(ctx, r, distgear.Any(), mail{})
+			}}
+			must.OK(t, n.Handle(order))
+			must.Raise(t, n, order, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				hub := whileItsNodeIsDown(t, network, func(n *distgear.Node) { submitWork(t, n) })
+
+				ops := network.JoinHub(hub, "ops")
+				must.Fail(t, ops.Handle(notify[alarm]()), distgear.ErrRefused, `"notify"`, "SharesName: true")
+				must.Fail(t, ops.Handle(escalate[alarm]()), distgear.ErrRefused, `"escalate"`)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				must.Fail(t, executor.Config{Durable: true}.New(ops, "pool").Work(ctx, 1, notify[alarm]()), distgear.ErrRefused, `"pool/notify"`)
+
+				network.JoinHub(hub, "next", notify[alarm](), escalate[mail]()) // the next release of the shop
+			})
+		})
+	}
+}
+
+func TestName_IsFreeWithoutNodesAndWork(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		network.JoinHub(whileItsNodeIsDown(t, network, func(*distgear.Node) {}), "ops", notify[alarm]())
+	})
+}
+
+func TestName_ANodeLeavesIfItsNameWasTakenWhileItWasCutOff(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		hub := network.StartHub("hub", time.Second)
+		shop, other := network.JoinHub(hub, "shop", escalate[mail]()), network.JoinHub(hub, "other", keyOf[int]())
+		network.Cut("shop")
+		network.Cut("other")
+		time.Sleep(5 * time.Second)
+
+		network.JoinHub(hub, "ops", escalate[alarm](), notify[alarm]())
+		network.Heal("shop")
+		network.Heal("other")
+		time.Sleep(time.Minute)
+		must.Fail(t, shop.Err(), distgear.ErrLeft)
+		must.OK(t, other.Err())
+	})
+}
