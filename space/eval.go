@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -41,20 +40,17 @@ func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption
 
 	evaluated := shared.NewMap[string, bool](s.node, s.Name()+"/evaluated")
 	live.Do = func(ctx context.Context, in In) (none struct{}, err error) {
-		marks := marksOf(a.Name, distgear.IdempotencyKey(ctx), in)
+		mark := markOf(a.Name, distgear.IdempotencyKey(ctx), in)
 		v, err := a.Do(ctx, in)
 		switch {
 		case err != nil:
 			return none, err
-		case marks == nil:
+		case mark == "":
 			_, err = s.Write(ctx, v, opts...)
 			return none, err
 		}
 
-		steps := []shared.Step{s.ThenWrite(v, opts...)}
-		for _, mark := range marks {
-			steps = append(steps, evaluated.IfRevision(mark, 0), evaluated.ThenStore(mark, true, shared.TTL(evalMemory)))
-		}
+		steps := []shared.Step{s.ThenWrite(v, opts...), evaluated.IfRevision(mark, 0), evaluated.ThenStore(mark, true, shared.TTL(evalMemory))}
 		for {
 			err := shared.Commit(ctx, s.node, steps...)
 			if errors.Is(err, shared.ErrConflict) {
@@ -68,19 +64,14 @@ func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption
 	return live
 }
 
-// marksOf returns what is the same in all attempts of a task, or nil for a plain call, which has no key.
-//
-// One mark holds when a later version of the program has reordered the input's fields or added some. The
-// other is made of the input's bytes, and is all that nodes of earlier releases know.
-func marksOf[In any](action, key string, in In) []string {
+// markOf returns what is the same in all attempts of a task, or "" for a plain call, which has no key. The mark holds
+// when a later version of the program has reordered the input's fields or added some.
+func markOf[In any](action, key string, in In) string {
 	if key == "" {
-		return nil
+		return ""
 	}
 
 	// An input without an encoding runs only within one process, where the key is enough.
-	byIdentity, _ := codec.AppendIdentity(fmt.Appendf(nil, "%q %q ", action, key), in)
-	byBytes, _ := codec.Append(fmt.Appendf(nil, "%q %q ", action, key), in)
-
-	mark := func(named []byte) string { return fmt.Sprintf("%.16x", sha256.Sum256(named)) }
-	return slices.Compact([]string{mark(byIdentity), mark(byBytes)})
+	identity, _ := codec.AppendIdentity(fmt.Appendf(nil, "%q %q ", action, key), in)
+	return fmt.Sprintf("%.16x", sha256.Sum256(identity))
 }

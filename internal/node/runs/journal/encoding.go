@@ -12,10 +12,7 @@ import (
 
 // Unit collects records that are appended together: one input of a run and its consequences. The
 // zero value is empty.
-type Unit struct {
-	w        writer
-	extended bool // a record needs extendedMark
-}
+type Unit struct{ w writer }
 
 // NewUnit returns an empty unit that uses buf as its initial buffer.
 func NewUnit(buf []byte) Unit { return Unit{w: writer{buf[:0]}} }
@@ -28,17 +25,13 @@ func (u *Unit) Bytes(at int64) []byte {
 	b := make([]byte, 0, 1+binary.MaxVarintLen64+len(u.w.b))
 	b = binary.AppendVarint(append(b, Version), at)
 	b = append(b, u.w.b...)
-	if u.extended {
-		b[0] = extendedMark
-	}
 
-	u.w.b, u.extended = u.w.b[:0], false
+	u.w.b = u.w.b[:0]
 	return b
 }
 
 // Add appends a record.
 func (u *Unit) Add(r *Record) {
-	u.extended = u.extended || r.isExtended()
 	w := &u.w
 	w.b = append(w.b, byte(r.Kind), 0)
 	at := len(w.b)

@@ -96,21 +96,15 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// An earlier release would end a run that is half undone, and even as OK if its handler succeeds. It does
-// know the undo of a plan by a parent.
-func TestRollbackOfARunIsLeftToNewerReleases(t *testing.T) {
-	for wholeRun, mark := range map[bool]byte{false: Version, true: extendedMark} {
-		var u Unit
-		want := Record{Kind: Unwound, Plan: 2, WholeRun: wholeRun}
-		u.Add(&want)
+func TestAStoredUnitWithTheExtendedMarkIsRead(t *testing.T) {
+	var u Unit
+	want := Record{Kind: Unwound, Plan: 2, WholeRun: true}
+	u.Add(&want)
+	unit := u.Bytes(1)
+	unit[0] = extendedMark
 
-		folded, err := Compact([][]byte{u.Bytes(1)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, got, err := Parse(folded[0]); err != nil || folded[0][0] != mark || !reflect.DeepEqual(got, []Record{want}) {
-			t.Errorf("WholeRun %v: the unit %x has %+v, %v", wholeRun, folded[0], got, err)
-		}
+	if _, got, err := Parse(unit); err != nil || !reflect.DeepEqual(got, []Record{want}) {
+		t.Errorf("the unit %x has %+v, %v", unit, got, err)
 	}
 }
 
