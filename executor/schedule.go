@@ -98,7 +98,10 @@ func Every[In, Out any](ctx context.Context, ex *Executor, name ScheduleID, when
 	if err != nil {
 		return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, p.spec.Kind, err)
 	}
-	return d.Schedule(ctx, &tasks.Schedule{Name: string(name), Text: when, Skip: o.missed == LeaveOut, All: o.missed == CatchUpAll, Overlap: o.overlap, Spec: o.spec, Val: val})
+	return d.Schedule(ctx, &tasks.Schedule{
+		Name: string(name), Text: when, Skip: o.missed == LeaveOut, All: o.missed == CatchUpAll, Overlap: o.overlap,
+		Spec: o.spec, Val: val, Sums: nodeapi.PlainSums(val, in),
+	})
 }
 
 // parseScheduleOptions applies opts to a copy of base, and validates them and name for Every.
@@ -184,7 +187,7 @@ type ScheduleInfo struct {
 	Overlap   Overlap   `json:"overlap,omitempty"`
 	BlockedBy TaskID    `json:"blocked_by,omitempty"` // the oldest task that has not ended; empty with OverlapAllow
 	Pending   time.Time `json:"pending,omitzero"`     // the time that waits for that task
-	Skipped   uint64    `json:"skipped,omitempty"`    // how many times got no task because the schedule was blocked
+	Skipped   uint64    `json:"skipped,omitempty"`    // how many times got no task of their own: they were blocked or missed, or ran under another name
 
 	// Undeclared says that the workers have declared the schedule, and none that runs now does: see schedule.EveryWith.
 	Undeclared bool `json:"undeclared,omitempty"`

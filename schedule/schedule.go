@@ -81,6 +81,9 @@ const (
 // of Join, unless ctx is that of a handler, an action, a task or an HTTP request. Any other call makes
 // the schedule one that needs no declaration.
 //
+// Two declared schedules with the same event, input, key and labels count as one that was renamed,
+// unless some node declares both. A time that both have gets one run.
+//
 // The timetable, when, is one of:
 //
 //   - a cron expression of five fields, such as "30 9 * * mon-fri";
@@ -104,7 +107,9 @@ func EveryWith[In, Out any](ctx context.Context, n *distgear.Node, name, when st
 		return fmt.Errorf("%w: input of %s: %w", distgear.ErrInvalid, e.Name, err)
 	}
 
-	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Input: codec.MarkUntyped(b, in, distgear.MaxPayload), Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
+	s := &durable.Schedule{Name: name, Text: when, Kind: e.Name, Skip: cfg.Missed == LeaveOut, All: cfg.Missed == CatchUpAll, Options: cfg.Options}
+	s.Sums = nodeapi.PlainSums(b, in)
+	s.Input = codec.MarkUntyped(b, in, distgear.MaxPayload)
 	s.Overlap, s.Faults = cfg.parse()
 	return durable.ClientOf(nodeapi.Of(n)).SetSchedule(ctx, s)
 }
@@ -150,7 +155,7 @@ type Info struct {
 	Overlap   Overlap      `json:"overlap,omitempty"`
 	BlockedBy record.RunID `json:"blocked_by,omitempty"` // the oldest run that has not ended; empty with Allow
 	Pending   time.Time    `json:"pending,omitzero"`     // the time that waits for that run
-	Skipped   uint64       `json:"skipped,omitempty"`    // how many times got no run because the schedule was blocked
+	Skipped   uint64       `json:"skipped,omitempty"`    // how many times got no run of their own: they were blocked or missed, or ran under another name
 
 	// Undeclared says that a program has declared the schedule, and none that runs now does: see [EveryWith].
 	Undeclared bool `json:"undeclared,omitempty"`

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"context"
+	"encoding/binary"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -145,6 +146,9 @@ func (e *Executor) AnswerNextTime(message []byte) error {
 	}
 
 	op := proto.Op{Verb: proto.VerbScheduleNext, Key: []byte(q.Name), A: uint64(q.Last), B: uint64(next)}
+	if missed := cron.CountBetween(q.Timetable, q.Last, q.After); missed > 0 {
+		op.Val = binary.AppendUvarint(nil, missed)
+	}
 	_, _ = e.Object().Start(0, nil, op) // if the session is lost, the ledger asks another one
 	return nil
 }

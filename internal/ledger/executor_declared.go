@@ -5,11 +5,13 @@ import (
 	"slices"
 
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
 // SetScheduleOp returns the operation that sets a schedule. declares says that the program does so as it starts. The
-// schedule is then declared again in each later session. SetScheduleOp locks the owner's mutex.
-func (e *Executor) SetScheduleOp(name string, schedule []byte, declares bool) proto.Op {
+// schedule is then declared again in each later session. inputSums are the hidden checksums of its input.
+// SetScheduleOp locks the owner's mutex.
+func (e *Executor) SetScheduleOp(name string, schedule []byte, inputSums taskqueue.Sums, declares bool) proto.Op {
 	op := proto.Op{Verb: proto.VerbScheduleSet, Key: []byte(name), Val: schedule}
 
 	e.cfg.Lock()
@@ -22,7 +24,7 @@ func (e *Executor) SetScheduleOp(name string, schedule []byte, declares bool) pr
 	if e.declared == nil {
 		e.declared = map[string]bool{}
 	}
-	e.declared[name], op.A = true, proto.ScheduleDeclared
+	e.declared[name], op.A, op.B = true, proto.ScheduleDeclared, inputSums.First()
 	return op
 }
 

@@ -84,6 +84,26 @@ func After(text string, last, after int64) (int64, error) {
 	return t.Next(time.UnixMilli(after)).UnixMilli(), nil
 }
 
+// maxCounted bounds the time that CountBetween takes.
+const maxCounted = 10_000
+
+// CountBetween returns how often the schedule with this text is due later than last, and no later than after. Its
+// arguments are those of After. It counts at most maxCounted times of a cron expression, and none of a malformed one.
+func CountBetween(text string, last, after int64) (n uint64) {
+	t, err := parse(text)
+	if err != nil || last <= 0 || after <= last {
+		return 0
+	}
+
+	if every := t.every.Milliseconds(); every != 0 {
+		return uint64((after - last) / every)
+	}
+	for at := t.Next(time.UnixMilli(last)); n < maxCounted && at.UnixMilli() > last && at.UnixMilli() <= after; at = t.Next(at) {
+		n++
+	}
+	return n
+}
+
 func malformedError(text string, why error) error {
 	return fmt.Errorf("the schedule %.100q cannot be read: %w: want five fields such as \"30 9 * * mon-fri\", @daily or \"@every 10m\", with \"TZ=Europe/Vienna \" in front for a time zone", text, why)
 }

@@ -57,8 +57,8 @@ const (
 	// VerbExecutorPause pauses the executor; Key: why. An empty Key resumes it. Answer: OK.
 	VerbExecutorPause
 
-	// VerbScheduleSet sets the schedule named Key to the one in Val; A: 0, ScheduleDeclared or ScheduleStillDeclared.
-	// Answer: OK, Refused.
+	// VerbScheduleSet sets the schedule named Key to the one in Val; A: 0, ScheduleDeclared or ScheduleStillDeclared;
+	// B, with ScheduleDeclared: a checksum of the input. Answer: OK, Refused.
 	VerbScheduleSet
 
 	// VerbScheduleRemove removes the schedule named Key; A: 0, or one of the Schedule… constants, which keep it.
@@ -66,7 +66,7 @@ const (
 	VerbScheduleRemove
 
 	// VerbScheduleNext answers the question for the next time of the schedule named Key; A: its Last, as in the question;
-	// B: the next time; 0: there is none. Answer: OK.
+	// B: the next time; 0: there is none; Val: how many times it passes over, as a uvarint, if any. Answer: OK.
 	VerbScheduleNext
 
 	// VerbRunAppend appends the runlog.Entry in Val to the journal of the run whose lease it names. A is by how many

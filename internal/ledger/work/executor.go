@@ -179,7 +179,7 @@ func (x *Executor) Apply(c *Call) {
 	case proto.VerbScheduleRemove:
 		x.operateSchedule(c)
 	case proto.VerbScheduleNext:
-		x.queue.SetNextTime(&x.out, string(o.Key), int64(o.A), int64(o.B))
+		x.setNextTime(c)
 		x.answer(c, nil)
 	case proto.VerbRunAppend:
 		x.appendJournal(c)

@@ -1,6 +1,8 @@
 package work
 
 import (
+	"encoding/binary"
+
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -25,13 +27,23 @@ func (x *Executor) setSchedule(c *Call) {
 
 	switch err = x.queue.PutSchedule(&x.out, *taskqueue.WithVal(&s, string(s.Val))); {
 	case err != nil:
+	case c.Strict && c.Op.A == proto.ScheduleDeclared:
+		x.queue.DeclareWithInput(&x.out, s.Name, c.By, c.Op.B)
 	case c.Checks && c.Op.A == proto.ScheduleDeclared:
-		x.queue.SkipRenamedTimes(&x.out, s.Name, func(a, b string) bool { return a == b })
 		x.queue.DeclareSchedule(s.Name, c.By)
 	default:
 		x.queue.ForgetDeclarations(s.Name)
 	}
 	x.answer(c, err)
+}
+
+// setNextTime handles VerbScheduleNext.
+func (x *Executor) setNextTime(c *Call) {
+	name, last := string(c.Op.Key), int64(c.Op.A)
+	if missed, _ := binary.Uvarint(c.Op.Val); c.Strict {
+		x.queue.CountMissedTimes(name, last, missed)
+	}
+	x.queue.SetNextTime(&x.out, name, last, int64(c.Op.B))
 }
 
 // operateSchedule handles VerbScheduleRemove.

@@ -30,6 +30,8 @@ type declaration struct {
 	declarers string // the sessions, ascending, with eight bytes each; a string keeps the struct comparable
 	ofProgram bool
 	orphaned  int64 // since when the schedule of a program has workers but no declarer, in ms; otherwise 0
+
+	inputSum uint64 // see DeclareWithInput
 }
 
 func (d *declaration) sessions() (all []machine.Session) {
@@ -48,7 +50,8 @@ func (d *declaration) setSessions(all []machine.Session) {
 	d.declarers = string(b)
 }
 
-// SetHoldingUndeclared says whether schedules without a declarer hold the times that follow. It is not part of the state.
+// SetHoldingUndeclared says whether schedules without a declarer hold the times that follow, and whether missed times
+// are counted. It is not part of the state.
 func (m *Machine[V]) SetHoldingUndeclared(on bool) { m.holdsUndeclared = on }
 
 // awaitsDeclarer reports whether a schedule holds its times because no session declares it.
@@ -63,6 +66,7 @@ func (m *Machine[V]) DeclareSchedule(name string, by machine.Session) {
 		s.ofProgram = s.ofProgram && s.orphaned == 0
 		s.setSessions(append(s.sessions(), by))
 		m.reviewDeclaration(s)
+		m.wakePending()
 	}
 }
 
@@ -73,32 +77,12 @@ func (m *Machine[V]) releaseUndeclared(s *Schedule[V]) {
 	}
 }
 
-// SkipRenamedTimes is called before DeclareSchedule. When a release that has renamed a schedule is rolled back, the
-// times that the old name has held have run under the new one. isSame compares two inputs.
-func (m *Machine[V]) SkipRenamedTimes(out *Out[V], name string, isSame func(a, b V) bool) {
-	s := m.schedules[name]
-	if s == nil || !s.Held || !m.awaitsDeclarer(s) {
-		return
-	}
-
-	var ran int64
-	for _, other := range m.schedules {
-		if other != s && other.Spec.Kind == s.Spec.Kind && other.Timetable == s.Timetable && isSame(other.Val, s.Val) {
-			ran = max(ran, other.Last)
-		}
-	}
-	if ran >= s.Next {
-		s.Held, s.Last, s.Next, s.AskedAfter = false, ran, 0, ran
-		m.askNextTime(out, s, 0)
-		m.updateScheduleTime()
-	}
-}
-
 // ForgetDeclarations records that a schedule was set at run time, and so is meant to stay.
 func (m *Machine[V]) ForgetDeclarations(name string) {
 	if s := m.schedules[name]; s != nil {
 		m.releaseUndeclared(s)
 		s.declaration = declaration{}
+		m.wakePending()
 	}
 }
 
@@ -113,6 +97,7 @@ func (m *Machine[V]) ReviewDeclarations(ended machine.Session) {
 		}
 		m.reviewDeclaration(s)
 	}
+	m.wakePending()
 }
 
 func (m *Machine[V]) reviewDeclaration(s *Schedule[V]) {

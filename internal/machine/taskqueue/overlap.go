@@ -41,7 +41,7 @@ type ScheduleExtension struct {
 	Raising string // for the host: what the schedule says about its runs beyond its Spec
 
 	Pending   int64  // the time whose task is submitted when the schedule is no longer blocked; 0: none
-	Skipped   uint64 // how many times got no task because the schedule was blocked
+	Skipped   uint64 // how many times got no task of their own
 	cancelled uint64 // the number of the task that was last cancelled for Pending
 
 	declaration // hubs below feature level 11 do not know this either
@@ -56,6 +56,7 @@ const (
 	tagCancelled
 	tagDeclarers
 	tagOrphaned // its presence stands for declaration.ofProgram
+	tagInputSum
 )
 
 // IsZero reports whether hubs of all levels can keep the schedule.
@@ -73,6 +74,9 @@ func (e *ScheduleExtension) encode() []byte {
 	if e.ofProgram {
 		b = binenc.AppendUintField(b, tagOrphaned, uint64(e.orphaned))
 	}
+	if e.inputSum != 0 {
+		b = binenc.AppendUintField(b, tagInputSum, e.inputSum)
+	}
 	return b
 }
 
@@ -86,6 +90,7 @@ func (r *reader) scheduleExtension() ScheduleExtension {
 		Pending: int64(pending), Skipped: binenc.UintField(b, tagSkipped), cancelled: binenc.UintField(b, tagCancelled),
 	}
 	declarers, _ := binenc.Field(b, tagDeclarers)
+	e.inputSum = binenc.UintField(b, tagInputSum)
 	_, e.ofProgram = binenc.Field(b, tagOrphaned)
 	e.declarers, e.orphaned = string(declarers), int64(min(binenc.UintField(b, tagOrphaned), MaxTime))
 
@@ -147,7 +152,11 @@ func (m *Machine[V]) noteEnded(t *Task[V]) {
 		m.openTasks[name] = slices.Delete(open, i, i+1)
 	}
 
-	if s := m.schedules[name]; s != nil && m.canAdvancePending(s) {
+	switch s := m.schedules[name]; {
+	case s == nil:
+	case s.declaration != (declaration{}):
+		m.wakePending()
+	case m.canAdvancePending(s):
 		m.scheduleTime = earlier(m.scheduleTime, s.Pending)
 	}
 }
@@ -169,8 +178,11 @@ func (m *Machine[V]) reopen(t *Task[V]) {
 // Blocker returns the oldest open task of a schedule whose tasks must not overlap, or nil. The caller must not
 // change the task.
 func (m *Machine[V]) Blocker(s *Schedule[V]) *Task[V] {
-	if open := m.openTasks[s.Name]; len(open) > 0 && s.Overlap != OverlapAllow {
-		return m.byNumber.find(open[0])
+	if s.Overlap == OverlapAllow {
+		return nil
+	}
+	if oldest := m.oldestOpenTask(s); oldest != 0 {
+		return m.byNumber.find(oldest)
 	}
 	return nil
 }

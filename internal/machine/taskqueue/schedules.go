@@ -182,6 +182,13 @@ func (m *Machine[V]) SetNextTime(out *Out[V], name string, last, next int64) {
 	}
 }
 
+// CountMissedTimes is called before SetNextTime with the number of times that its answer passes over.
+func (m *Machine[V]) CountMissedTimes(name string, last int64, missed uint64) {
+	if s := m.schedules[name]; s != nil && s.Next == 0 && s.Last == last {
+		s.Skipped += missed
+	}
+}
+
 // AskNextTimes asks again for each next time that is not known, because a session has come that may
 // know it.
 func (m *Machine[V]) AskNextTimes(out *Out[V]) {
@@ -233,7 +240,7 @@ func (m *Machine[V]) updateScheduleTime() {
 	}
 }
 
-// fireSchedules submits the tasks of schedules that are due, and asks for the times that nobody has
+// fireSchedules submits the tasks of schedules that are due, and asks for the times that no session has
 // answered.
 func (m *Machine[V]) fireSchedules(out *Out[V]) {
 	m.askInTurn(out) // before updateScheduleTime, which forgets whose turn it was
@@ -242,7 +249,8 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		return
 	}
 
-	for _, s := range m.Schedules() {
+	all := m.Schedules()
+	for _, s := range all {
 		m.advancePending(out, s)
 		if s.Paused || s.Next == 0 || s.Next > m.now || s.waitsInLine() {
 			continue
@@ -255,6 +263,9 @@ func (m *Machine[V]) fireSchedules(out *Out[V]) {
 		s.Last, s.Next, s.AskedAfter = at, 0, 0
 		if !s.SkipMissed || m.now-at <= skipAfter {
 			m.submitOrHoldBack(out, s, at)
+			m.skipAtAliases(out, s, at, all)
+		} else if m.holdsUndeclared {
+			s.Skipped++
 		}
 		m.askNextTime(out, s, 0)
 	}
@@ -284,7 +295,7 @@ func (m *Machine[V]) askInTurn(out *Out[V]) {
 }
 
 // submitScheduled submits the task of a schedule for a time, unless there is one. The task does not
-// wait for room, because nobody waits for it.
+// wait for room, because no submitter waits for it.
 func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], id string, at int64) {
 	spec := s.Spec
 	spec.ID = id

@@ -75,6 +75,7 @@ type Schedule struct {
 	Spec Spec
 	Val  []byte // the encoded input
 
+	Sums    taskqueue.Sums // the plain checksums of the input
 	Overlap taskqueue.Overlap
 }
 
@@ -110,7 +111,8 @@ func (d *DurableQueue) Schedule(ctx context.Context, s *Schedule) error {
 
 		ScheduleExtension: taskqueue.ScheduleExtension{Overlap: s.Overlap},
 	})
-	return d.q.do(ctx, fmt.Sprintf("schedule %q", s.Name), d.q.exec.SetScheduleOp(s.Name, val, d.q.node.IsStarting(ctx)))
+	op := d.q.exec.SetScheduleOp(s.Name, val, d.q.node.HideSums(spec.Kind, s.Sums), d.q.node.IsStarting(ctx))
+	return d.q.do(ctx, fmt.Sprintf("schedule %q", s.Name), op)
 }
 
 // RunSchedule submits an extra task of a schedule that has a policy for overlap, and returns the task's ID.

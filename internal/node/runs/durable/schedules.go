@@ -29,6 +29,7 @@ type Schedule struct {
 	Skip  bool // see taskqueue.Schedule.SkipMissed
 	All   bool // see taskqueue.Schedule.CatchUpAll
 
+	Sums    taskqueue.Sums // the plain checksums of Input
 	Overlap taskqueue.Overlap
 	Options any   // see Config.ScheduledRun
 	Faults  error // found by the caller; reported together with the faults of Options
@@ -75,7 +76,8 @@ func (c *Client) SetSchedule(ctx context.Context, s *Schedule) error {
 		x.Raising = string(binenc.AppendBytes(nil, extension))
 	}
 
-	return c.changeSchedule(ctx, s.Name, c.exec.SetScheduleOp(s.Name, taskqueue.AppendSchedule(nil, &x), c.node.IsStarting(ctx)))
+	op := c.exec.SetScheduleOp(s.Name, taskqueue.AppendSchedule(nil, &x), c.node.HideSums(s.Kind, s.Sums), c.node.IsStarting(ctx))
+	return c.changeSchedule(ctx, s.Name, op)
 }
 
 // maxScheduleName is how long the name of a schedule may be, in bytes.

@@ -2,6 +2,8 @@ package timing_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,6 +29,7 @@ type deployment struct {
 	mail *distgear.Action[string, string]
 
 	timetable string
+	keys      string
 	runs      atomic.Int64 // and tasks
 }
 
@@ -46,12 +49,19 @@ func (d *deployment) wantTimes(at time.Duration, want int64, when string) {
 	must.Equal(d.t, "the runs and tasks "+when, d.runs.Load(), 2*want)
 }
 
+func (d *deployment) declare(n *distgear.Node, name string) *executor.Executor {
+	ex := executor.Config{Durable: true}.New(n, "post")
+	if name != "" {
+		must.OK(d.t, schedule.EveryWith(d.t.Context(), n, name, d.timetable, d.bill, "all", schedule.Config{}))
+		must.OK(d.t, executor.Every(d.t.Context(), ex, executor.ScheduleID(name), d.timetable, d.mail, "all"))
+	}
+	return ex
+}
+
 // start starts a node that declares its schedules under a name, and gives it time.
 func (d *deployment) start(node cluster.NodeName, name string, handlers ...distgear.Handler) *distgear.Node {
-	n := d.Join(distgear.Config{Name: node, Hub: d.hub.HubURL(), Handlers: append(handlers, d.bill)})
-	ex := executor.Config{Durable: true}.New(n, "post")
-	must.OK(d.t, schedule.EveryWith(d.t.Context(), n, name, d.timetable, d.bill, "", schedule.Config{}))
-	must.OK(d.t, executor.Every(d.t.Context(), ex, executor.ScheduleID(name), d.timetable, d.mail, ""))
+	n := d.Join(distgear.Config{Name: node, Hub: d.hub.HubURL(), Handlers: append(handlers, d.bill), EncryptionKeys: d.keys})
+	ex := d.declare(n, name)
 	go func() { _ = ex.Work(d.t.Context(), 1, d.mail) }() // until the node leaves
 	testkit.Elapse(time.Second)
 	return n
@@ -120,6 +130,100 @@ func TestARenamedScheduleStops(t *testing.T) {
 	})
 }
 
+func TestARenamedScheduleRunsOnceWhileReleasesOverlap(t *testing.T) {
+	for _, c := range []struct{ timetable, name, keys string }{
+		{"* * * * *", "invoices", ""},
+		{"* * * * *", "reminders", ""}, // it sorts after the old name
+		{"@every 1m", "invoices", ""},
+		{"* * * * *", "invoices", strings.Repeat("12", 32)},
+	} {
+		deploy(t, func(t *testing.T, d *deployment) {
+			d.timetable, d.keys = c.timetable, c.keys
+			old := d.start("old", "nightly")
+			d.wantTimes(90*time.Second, 1, "before the deploy")
+			d.start("new", c.name)
+			d.wantTimes(230*time.Second, 3, fmt.Sprint("while both releases run, with ", c))
+			must.OK(t, old.Leave(t.Context()))
+			d.wantTimes(290*time.Second, 4, fmt.Sprint("after the deploy, with ", c))
+		})
+	}
+}
+
+// The nodes that declare a schedule need not be those that run it.
+func TestARenamedScheduleOfAnotherProgramStops(t *testing.T) {
+	deploy(t, func(t *testing.T, d *deployment) {
+		d.timetable = "* * * * *"
+		d.start("worker", "")
+		old := d.JoinHub(d.hub, "old")
+		d.declare(old, "nightly")
+		d.wantTimes(90*time.Second, 1, "before the deploy")
+
+		must.OK(t, old.Leave(t.Context()))
+		d.declare(d.JoinHub(d.hub, "new"), "invoices")
+		d.wantTimes(200*time.Second, 3, "after the deploy")
+		d.wantUndeclared("after the deploy", "nightly", "post/nightly")
+	})
+}
+
+func TestARenamedScheduleDoesNotOverlapItself(t *testing.T) {
+	deploy(t, func(t *testing.T, d *deployment) {
+		release := make(chan struct{})
+		var runs atomic.Int64
+		backup := &event{Name: "backup", Durable: true, On: func(context.Context, *distgear.Run, string) (string, error) {
+			runs.Add(1)
+			<-release
+			return "", nil
+		}}
+		for _, name := range []string{"old", "new"} {
+			n := d.JoinHub(d.hub, cluster.NodeName(name), backup)
+			must.OK(t, schedule.EveryWith(t.Context(), n, name, "* * * * *", backup, "", schedule.Config{Overlap: schedule.Wait}))
+			testkit.Elapse(65 * time.Second)
+		}
+		blocked := runs.Load()
+		close(release)
+		testkit.Elapse(5 * time.Second)
+		must.Equal(t, "the runs before and after the first has ended", [2]int64{blocked, runs.Load()}, [2]int64{1, 2})
+	})
+}
+
+func TestEqualSchedulesOfOneProgramBothRun(t *testing.T) {
+	deploy(t, func(t *testing.T, d *deployment) {
+		d.timetable = "* * * * *"
+		first := d.start("first", "a")
+		d.declare(first, "b")
+		d.wantTimes(90*time.Second, 2, "at first")
+
+		second := d.start("second", "a")
+		d.declare(second, "b")
+		d.wantTimes(150*time.Second, 4, "during a deploy")
+
+		must.OK(t, errors.Join(first.Leave(t.Context()), second.Leave(t.Context())))
+		d.wantTimes(190*time.Second, 4, "during an outage")
+		d.declare(d.start("third", "a"), "b")
+		d.wantTimes(200*time.Second, 6, "after the outage")
+	})
+}
+
+// One run makes up for several missed times, and the schedule counts the others.
+func TestMissedTimesAreCounted(t *testing.T) {
+	for _, timetable := range []string{"* * * * *", "@every 1m"} {
+		deploy(t, func(t *testing.T, d *deployment) {
+			for name, missed := range map[string]schedule.Missed{"one": schedule.CatchUp, "none": schedule.LeaveOut, "all": schedule.CatchUpAll} {
+				must.OK(t, schedule.EveryWith(t.Context(), d.hub, name, timetable, d.bill, name, schedule.Config{Missed: missed}))
+			}
+			testkit.Elapse(330 * time.Second)
+			d.start("worker", "")
+
+			for name, want := range map[string]uint64{"one": 4, "none": 5, "all": 0} {
+				s, err := schedule.Find(t.Context(), d.hub, name)
+				must.OK(t, err)
+				must.Equal(t, "the skipped times of "+name+" with "+timetable, s.Skipped, want)
+			}
+			must.Equal(t, "the runs", d.runs.Load(), 1+5)
+		})
+	}
+}
+
 func TestADeployKeepsDeclaredTimes(t *testing.T) {
 	deploy(t, func(t *testing.T, d *deployment) {
 		d.timetable = "* * * * *"
@@ -135,8 +239,8 @@ func TestADeployKeepsDeclaredTimes(t *testing.T) {
 		ex := executor.Config{Durable: true}.New(third, "post")
 		go func() { _ = ex.Work(t.Context(), 1, d.mail) }() // until the node leaves
 		testkit.Elapse(8 * time.Second)
-		must.OK(t, schedule.EveryWith(t.Context(), third, "nightly", d.timetable, d.bill, "", schedule.Config{Missed: schedule.LeaveOut}))
-		must.OK(t, executor.Every(t.Context(), ex, "nightly", d.timetable, d.mail, ""))
+		must.OK(t, schedule.EveryWith(t.Context(), third, "nightly", d.timetable, d.bill, "all", schedule.Config{Missed: schedule.LeaveOut}))
+		must.OK(t, executor.Every(t.Context(), ex, "nightly", d.timetable, d.mail, "all"))
 		d.wantTimes(125*time.Second, 2, "after a slow restart")
 		d.wantTimes(185*time.Second, 3, "a minute after the restart")
 	})
