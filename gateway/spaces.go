@@ -304,10 +304,16 @@ func (h *handler) readTake(w http.ResponseWriter, r *http.Request) (t takeReques
 
 	// An empty body is refused. It is typically an unset shell variable, and would take any entry.
 	var match, wait json.RawMessage
+	var unread bool
 	t.limit = 1
-	p = h.readArguments(w, r, `{"match": …, "limit": …, "wait": …}`, map[string]any{"match": &match, "limit": &t.limit, "wait": &wait, "create": &t.create})
+	p = h.readArguments(w, r, `{"match": …, "limit": …, "wait": …, "unread": true}`,
+		map[string]any{"match": &match, "limit": &t.limit, "wait": &wait, "create": &t.create, "unread": &unread})
 	if p != nil {
 		return t, p
+	}
+	if !unread {
+		return t, badRequest(fmt.Sprintf(`the entries would be lost with the response: GET …/entries first, and POST /v1/transactions with `+
+			`{"then": [{"do": "remove", "space": %q, "id": …, "revision": …}]}; or accept the loss with "unread": true`, r.PathValue("name")))
 	}
 	return t, t.complete(match, wait)
 }

@@ -70,15 +70,15 @@ func TestSpaces_ReadWriteAndTake(t *testing.T) {
 			expectBody(t, do(t, h, "GET", path, ""), want)
 		}
 
-		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"match": {"kind": "render"}, "limit": 5}`), `{"values":[{"Kind":"render","Frame":9},{"Kind":"render","Frame":3}]}`)
-		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"match": "kind=render", "wait": "1ms"}`), `{"values":[]}`)
-		expectBody(t, do(t, h, "POST", jobsPath+"/take", "{}"), `{"values":[{"Kind":"mix","Frame":1}]}`)
+		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"match": {"kind": "render"}, "limit": 5, "unread": true}`), `{"values":[{"Kind":"render","Frame":9},{"Kind":"render","Frame":3}]}`)
+		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"match": "kind=render", "wait": "1ms", "unread": true}`), `{"values":[]}`)
+		expectBody(t, do(t, h, "POST", jobsPath+"/take", `{"unread": true}`), `{"values":[{"Kind":"mix","Frame":1}]}`)
 		if job, err := jobs.Take(t.Context()); job.Frame != 1<<64-1 {
 			t.Error(job, err)
 		}
 
-		for _, body := range []string{``, `{"match": ""}`, `{"match": null}`, `{"wait": "6m"}`, `{"limit": 0}`, `{"match": "kind"}`, `{"mach": {}}`} {
-			do(t, h, "POST", jobsPath+"/take", body).problem(t, 400, "bad-request", "never ran")
+		for _, member := range []string{`"match": ""`, `"match": null`, `"wait": "6m"`, `"limit": 0`, `"match": "kind"`, `"mach": {}`} {
+			do(t, h, "POST", jobsPath+"/take", `{"unread": true, `+member+`}`).problem(t, 400, "bad-request", "never ran")
 		}
 		for path, body := range map[string]string{jobsPath + "/entries": "", jobsPath + "/entries?ttl=0": "1", "/v1/spaces/distgear:audit/entries": "1"} {
 			do(t, h, "POST", path, body).problem(t, 400, "bad-request", "never ran")
@@ -96,10 +96,24 @@ func TestSpaces_LookingCreatesNothing(t *testing.T) {
 				do(t, h, "GET", path+suffix, "").problem(t, 404, "not-found", "never ran")
 			}
 			do(t, h, "GET", path+"/entries", "", "Accept: text/event-stream").problem(t, 404, "not-found", "never ran")
-			do(t, h, "POST", path+"/take", "{}").problem(t, 404, "not-found", "never ran")
+			do(t, h, "POST", path+"/take", `{"unread": true}`).problem(t, 404, "not-found", "never ran")
 		}
 		do(t, h, "POST", "/v1/spaces/counter/entries", "1").problem(t, 409, "conflict", "never ran")
 		expectBody(t, do(t, h, "GET", "/v1/spaces", ""), `{"spaces":[]}`)
+	})
+}
+
+// A script receives an entry before it removes it, unless it accepts the loss.
+func TestSpaces_TakeKeepsWhatWasNotReceived(t *testing.T) {
+	aloneAndAtHub(t, func(t *testing.T, n *distgear.Node, h *handler) {
+		writeJobs(t, n, frameJob{"a", 1})
+		for _, body := range []string{``, `{}`, `{"wait": 1, "unread": false}`} {
+			do(t, h, "POST", jobsPath+"/take", body).problem(t, 400, "bad-request", "never ran")
+		}
+
+		version := regexp.MustCompile(`"id":\d+,"revision":\d+`).FindString(do(t, h, "GET", jobsPath+"/entries", "").body)
+		expectBody(t, do(t, h, "POST", "/v1/transactions", `{"then": [{"do": "remove", "space": "a/jobs", `+version+`}]}`), `"then"`)
+		expectBody(t, do(t, h, "GET", jobsPath+"/count", ""), `{"count":0}`)
 	})
 }
 
@@ -107,7 +121,7 @@ func TestSpaces_TakeWaits(t *testing.T) {
 	aloneAndAtHub(t, func(t *testing.T, n *distgear.Node, h *handler) {
 		taken := make(chan answer, 1) // so that the goroutine ends if the test fails
 		go func() {
-			taken <- do(t, h, "POST", jobsPath+"/take", `{"match": "frame=2", "wait": 300, "create": true}`)
+			taken <- do(t, h, "POST", jobsPath+"/take", `{"match": "frame=2", "wait": 300, "create": true, "unread": true}`)
 		}()
 		testkit.Eventually(t, "the take waits", func() bool {
 			return strings.Contains(do(t, h, "GET", jobsPath, "").body, `"waiting":1`)

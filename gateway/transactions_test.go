@@ -37,7 +37,7 @@ func TestTransactions(t *testing.T) {
 func TestTransactionsAndSpaces_RightsAndAudit(t *testing.T) {
 	h := New(joined(t), withRights(t, someRights))
 	for _, request := range [][2]string{
-		{"/v1/transactions", `{"then": [{"do": "add", "counter": "n", "value": 1}]}`}, {"/v1/spaces/s/entries", "1"}, {"/v1/spaces/s/take", "{}"},
+		{"/v1/transactions", `{"then": [{"do": "add", "counter": "n", "value": 1}]}`}, {"/v1/spaces/s/entries", "1"}, {"/v1/spaces/s/take", `{"unread": true}`},
 	} {
 		for _, who := range []string{"viewer", "shop"} {
 			do(t, h, "POST", request[0], request[1], signedIn(who)).problem(t, 403, "no-right", "never ran")

@@ -383,8 +383,8 @@ func queueClient(size int) func(ctx context.Context, c *user[history.QueueIn, hi
 			case c.deploying && (errors.Is(err, distgear.ErrLeft) || errors.Is(err, shared.ErrSessionLost)):
 				p.Never()
 				return err
-			case wait && in.Verb == history.Take && errors.Is(err, distgear.ErrUnknown) && errors.Is(err, context.DeadlineExceeded):
-				c.disorder() // as Queue says: an item may have gone back to the end
+			case in.Verb == history.Take && (errors.Is(err, distgear.ErrUnknown) || errors.Is(err, shared.ErrSessionLost) || !wait && errors.Is(err, context.DeadlineExceeded)):
+				c.disorder() // as Queue says: an item may be away for a while
 			case errors.Is(err, distgear.ErrUnknown):
 				p.Unknown()
 			case wait && errors.Is(err, context.DeadlineExceeded):

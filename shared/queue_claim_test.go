@@ -82,6 +82,68 @@ func TestQueue_DeadTakersLoseNothing(t *testing.T) {
 	})
 }
 
+// A node is cut off after the hub has got its take, and before the response arrives.
+func TestTakes_LoseNothingWithTheirResponse(t *testing.T) {
+	type objects struct {
+		n *distgear.Node
+		q *shared.Queue[int]
+		s *space.Space[int]
+	}
+	takes := map[string]func(context.Context, objects) error{
+		"Queue.Take":  func(ctx context.Context, o objects) error { _, err := o.q.Take(ctx); return err },
+		"Queue.Poll":  func(ctx context.Context, o objects) error { _, _, err := o.q.Poll(ctx); return err },
+		"Queue.TakeN": func(ctx context.Context, o objects) error { _, err := o.q.TakeN(ctx, 2); return err },
+		"Space.Take":  func(ctx context.Context, o objects) error { _, err := o.s.Take(ctx); return err },
+		"TryTake":     func(ctx context.Context, o objects) error { _, _, err := o.s.TryTake(ctx); return err },
+		"TryTakeUpTo": func(ctx context.Context, o objects) error { _, err := o.s.TryTakeUpTo(ctx, 2); return err },
+		"TakeExactly": func(ctx context.Context, o objects) error { _, err := o.s.TakeExactly(ctx, 2); return err },
+		"a transaction on the queue": func(ctx context.Context, o objects) error {
+			return shared.Atomically(ctx, o.n, func(tx *shared.Tx) error { _, err := o.q.In(tx).Take(); return err })
+		},
+		"a transaction on the space": func(ctx context.Context, o objects) error {
+			return shared.Atomically(ctx, o.n, func(tx *shared.Tx) error { _, err := o.s.In(tx).Take(); return err })
+		},
+	}
+
+	for name, take := range takes {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			c := network.NewWithTTL(testcluster.ShortTTL, geartest.Nodes{Count: 1})
+			open := func(n *distgear.Node) objects {
+				return objects{n, shared.NewQueue[int](n, "q", 0), space.New[int](n, "s")}
+			}
+			here, there := open(c.Here()), open(c.Node(c.Name(0)))
+			for i := range 4 {
+				must(t, here.q.Put(t.Context(), i))
+				_, err := here.s.Write(t.Context(), i)
+				must(t, err)
+			}
+			must(t, shared.Atomically(t.Context(), there.n, func(tx *shared.Tx) error { // opens all objects
+				_, queueErr := there.q.In(tx).Take()
+				_, spaceErr := there.s.In(tx).Take()
+				return errors.Join(queueErr, spaceErr)
+			}))
+
+			const delay = 10 * time.Millisecond
+			network.Delay(c.Name(0), delay)
+			ctx, cancel := context.WithTimeout(t.Context(), sessionEnd)
+			defer cancel()
+			ended := later(func() error { return take(ctx, there) })
+			time.Sleep(3 * delay / 2)
+			network.Cut(c.Name(0))
+			time.Sleep(sessionEnd)
+			if err := <-ended; err == nil {
+				t.Errorf("%s has succeeded", name)
+			}
+
+			items, queueErr := here.q.Drain(t.Context())
+			entries, spaceErr := here.s.TryTakeUpTo(t.Context(), 10)
+			if want := []int{1, 2, 3}; !slices.Equal(items, want) || !slices.Equal(entries, want) {
+				t.Errorf("after %s, the queue has %v, %v, and the space %v, %v", name, items, queueErr, entries, spaceErr)
+			}
+		})
+	}
+}
+
 // A take is interrupted at each of its steps: by its context while the hub is silent, or by the end of its session.
 func TestQueue_InterruptedTakes(t *testing.T) {
 	const delay = 10 * time.Millisecond
@@ -89,7 +151,7 @@ func TestQueue_InterruptedTakes(t *testing.T) {
 		"TakeN": func(ctx context.Context, q *shared.Queue[int]) ([]int, error) { return q.TakeN(ctx, 2) },
 		"Drain": func(ctx context.Context, q *shared.Queue[int]) ([]int, error) { return q.Drain(ctx) },
 		"Take": func(ctx context.Context, q *shared.Queue[int]) (got []int, err error) {
-			for range 2 { // the second has a preview
+			for range 3 { // the third has a preview
 				v, err := q.Take(ctx)
 				if err != nil {
 					return got, err
@@ -107,7 +169,7 @@ func TestQueue_InterruptedTakes(t *testing.T) {
 			network.Delay(c.Name(0), delay)
 
 			for _, silence := range []time.Duration{testcluster.ShortTTL / 2, sessionEnd} {
-				for at := delay / 2; at < 6*delay; at += delay {
+				for at := delay / 2; at < 10*delay; at += delay {
 					left(t, there, 0) // opens the queue
 					putAll(t, here, 1, 2, 3)
 
@@ -142,25 +204,76 @@ func TestQueue_InterruptedTakes(t *testing.T) {
 	}
 }
 
-// A consumer of a backlog needs one round trip for each item, although the hub keeps it until it is decoded.
+// A consumer of a backlog needs one round trip for each item, although the hub keeps the item until it is decoded.
 func TestQueue_TakesInOneRoundTrip(t *testing.T) {
-	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
-		c := network.New(geartest.Nodes{Count: 1})
-		here, there := shared.NewQueue[int](c.Here(), "q", 0), shared.NewQueue[int](c.Node(c.Name(0)), "q", 0)
-		const items, delay = 20, 50 * time.Millisecond
-		putAll(t, here, make([]int, items)...)
-		left(t, there, items)
-		network.Delay(c.Name(0), delay)
+	const each, delay = 30, 50 * time.Millisecond
+	for _, load := range []struct{ nodes, consumers, spare int }{{1, 1, 2}, {1, 64, 3}, {2, 2, 3}, {3, 48, 4}} {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			c := network.New(geartest.Nodes{Count: load.nodes})
+			here, items := shared.NewQueue[int](c.Here(), "q", 0), make([]int, each*load.consumers)
+			for i := range items {
+				items[i] = i
+			}
+			putAll(t, here, items...)
+			for i := range load.nodes {
+				left(t, shared.NewQueue[int](c.Node(c.Name(i)), "q", 0), len(items))
+				network.Delay(c.Name(i), delay)
+			}
 
-		began := time.Now()
-		for range items {
-			_, err := there.Take(t.Context())
-			must(t, err)
+			began, got := time.Now(), make([][]int, load.consumers)
+			var consumers sync.WaitGroup
+			for i := range got {
+				consumers.Go(func() {
+					for q := shared.NewQueue[int](c.Node(c.Name(i%load.nodes)), "q", 0); len(got[i]) < each; {
+						v, err := q.Take(t.Context())
+						if got[i] = append(got[i], v); err != nil || !slices.IsSorted(got[i]) {
+							t.Error(got[i], err)
+						}
+					}
+				})
+			}
+			consumers.Wait()
+
+			if trips := int(time.Since(began) / (2 * delay)); trips > each+load.spare {
+				t.Errorf("%+v: %d items for each took %d round trips", load, each, trips)
+			}
+			if all := slices.Sorted(slices.Values(slices.Concat(got...))); !slices.Equal(all, items) {
+				t.Errorf("%+v: got %v", load, all)
+			}
+		})
+	}
+}
+
+// An item that a node has not decoded is not removed for it, whatever it has decoded before.
+func TestQueue_PreviewsCoverOnlyWhatDecodes(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx, nodes := t.Context(), threeNodes(network.Join)
+		fits, misfit := shared.NewQueue[any](nodes[0], "q", 0), shared.NewQueue[int](nodes[1], "q", 0)
+		takeAll := func(want ...int) { // 0: an error
+			t.Helper()
+			for _, w := range want {
+				if v, err := misfit.Take(ctx); v != w || (w == 0) != (err != nil && strings.Contains(err.Error(), "stays in the queue")) {
+					t.Fatalf("took %d, %v; want %d", v, err, w)
+				}
+			}
 		}
-		if trips := time.Since(began) / (2 * delay); trips > items+2 {
-			t.Errorf("%d items took %d round trips", items, trips)
+
+		putAll(t, misfit, 1, 2, 3, 4)
+		putAll[any](t, fits, "a")
+		putAll(t, misfit, 5, 6, 7, 8, 9, 10, 11, 12)
+		takeAll(1, 2, 3, 4, 0, 5, 6, 7, 8)
+		if v, err := fits.Take(ctx); v != "a" || err != nil {
+			t.Error(v, err)
 		}
-		left(t, here, 0)
+
+		// The numbers of the previewed items are used again.
+		must(t, fits.Destroy(ctx))
+		time.Sleep(time.Second)
+		putAll[any](t, fits, 1.0, "b", 2.0)
+		_, err := fits.Take(ctx)
+		must(t, err)
+		_, _ = misfit.Len(ctx) // it may report the destruction
+		takeAll(0, 2)
 	})
 }
 

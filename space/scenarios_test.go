@@ -133,7 +133,7 @@ func randomHistories() geartest.Scenario {
 		histories[i] = history.New[call, int]()
 	}
 	// The model does not know which entry a move of unknown outcome has taken, nor that the entry of such a
-	// wait may be away for a while.
+	// take may be away for a while.
 	var undecided sync.Map
 
 	client := func(ctx context.Context, p *geartest.Part, id int, r *rand.Rand) error {
@@ -152,7 +152,7 @@ func randomHistories() geartest.Scenario {
 					return err
 				case errors.Is(err, distgear.ErrUnknown):
 					pending.Unknown()
-					if in.Verb == "wait" || in.Verb == "move" {
+					if in.Verb == "take" || in.Verb == "wait" || in.Verb == "move" {
 						undecided.Store(i, true)
 					}
 				case in.Verb == "wait" && errors.Is(err, context.DeadlineExceeded):

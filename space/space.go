@@ -35,10 +35,11 @@
 //
 // # Failures
 //
-// An entry that was taken is gone if its taker dies, or gets shared.ErrSessionLost instead of the response.
-// Claims and transactions lose nothing. Neither does a node that dies while its takers wait: the entries that
-// they are sent return when its session ends, after 9 s by default. When a node leaves, each taker gets its
-// entry, or distgear.ErrLeft.
+// The space keeps an entry until its taker's node has received and decoded it, so a take needs two round trips. If
+// the node dies before, the entry returns when its session ends, after 9 s by default. An entry that was taken is
+// gone if its taker dies later, and may be if the session ends just as the node confirms it: the take then returns
+// shared.ErrSessionLost. Claims and transactions lose nothing. When a node leaves, each taker gets its entry, or
+// distgear.ErrLeft.
 //
 // When the context of a method that takes or claims ends, the method asks the hub for the outcome. If
 // it had just succeeded, it returns its result. If the hub does not respond in time, the error wraps

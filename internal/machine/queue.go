@@ -47,6 +47,7 @@ type Queue[T any] struct {
 	transfersOut []Who           // Transfers that wait for an item; only while empty
 	transfersIn  []Who           // Transfers that wait for space; only while full
 
+	front  uint64          // the number of the first of items; 0 until Numbers is called
 	popped uint64          // see Popped
 	frozen *FrozenQueue[T] // the snapshot in progress, or nil
 }

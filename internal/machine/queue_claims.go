@@ -57,15 +57,27 @@ func (q *Queue[T]) Claim(out *Out[T], who Who, limit int, wait bool) {
 	q.take(out, taker{who, true}, limit, wait)
 }
 
-// NextFor returns the item that a Claim of a session would get first, and reports whether there is one.
-func (q *Queue[T]) NextFor(s Session) (v T, ok bool) {
-	return q.At(q.held.firstFor(taker{Who{Session: s}, true}))
+// Numbers returns the numbers of the first item that has never left the queue, and of the next one that is put.
+// Items are numbered from the first call on, so that replicas agree whichever snapshot they have loaded.
+func (q *Queue[T]) Numbers() (front, end uint64) {
+	q.front = max(q.front, 1)
+	return q.front, q.front + uint64(q.items.Len())
 }
 
-// RemoveNextFor removes the item that NextFor has returned. Its only effects are the answers to waiters.
-func (q *Queue[T]) RemoveNextFor(out *Out[T], s Session) {
-	q.removeFor(taker{Who{Session: s}, true})
+// Numbered returns the item with a number, which must be in the range of Numbers.
+func (q *Queue[T]) Numbered(number uint64) T { return *q.items.At(int(number - q.front)) }
+
+// TakeBelow removes and returns the item that a Claim of a session would get first, if that has a number below
+// limit. It reports whether it did. Its only effects are the answers to waiters.
+func (q *Queue[T]) TakeBelow(out *Out[T], s Session, limit uint64) (v T, ok bool) {
+	hasReturned := q.held.firstFor(taker{Who{Session: s}, true}) < len(q.held.returned)
+	if hasReturned || q.items.Len() == 0 || q.front == 0 || q.front >= limit {
+		return v, false
+	}
+
+	v = q.popStored()
 	q.serveWaiters(out)
+	return v, true
 }
 
 // AvailableFor returns how many items Claims of a session could get.

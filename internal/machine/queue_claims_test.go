@@ -78,6 +78,18 @@ func TestQueue_RandomClaims(t *testing.T) {
 				who.Session = 4 // it never ends
 				m.putting[who] = fmt.Sprintf("%03d%s", step, strings.Repeat(".", 900))
 				q.Put(&out, who, m.putting[who], bound, true)
+			case k < 45:
+				front, end := q.Numbers()
+				limit := front + rng.Uint64N(2)
+				var numbered string
+				if front < min(limit, end) {
+					numbered = q.Numbered(front)
+				}
+				v, ok := q.TakeBelow(&out, who.Session, limit)
+				if ok && (v != numbered || v != m.firstFor(who.Session)) {
+					t.Fatalf("seed %d step %d: TakeBelow removes %.3s", seed, step, v)
+				}
+				delete(m.queued, v)
 			case k < 60:
 				m.waiting[who] = true
 				q.Claim(&out, who, 1+rng.IntN(3), rng.IntN(2) == 0)
@@ -154,7 +166,9 @@ func TestQueue_RejectsWithinALimit(t *testing.T) {
 	claim := Who{Session: 1, Req: 1}
 	q.Claim(&out, claim, len(positions), false)
 	q.Confirm(&out, claim, positions)
-	if next, _ := q.NextFor(1); next != fmt.Sprint(MaxRejected) || q.Length() != len(positions) {
-		t.Errorf("the next of %d items is %q", q.Length(), next)
+	length := q.Length()
+	q.Claim(&out, Who{Session: 1, Req: 2}, 1, false)
+	if next := out.Effects[len(out.Effects)-1].Val; next != fmt.Sprint(MaxRejected) || length != len(positions) {
+		t.Errorf("the next of %d items is %q", length, next)
 	}
 }

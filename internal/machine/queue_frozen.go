@@ -101,6 +101,9 @@ func (f *FrozenQueue[T]) takeOverItems() {
 func (q *Queue[T]) popStored() T {
 	q.frozen.saveFirst()
 	q.popped++
+	if q.front != 0 {
+		q.front++
+	}
 	return q.items.Pop()
 }
 

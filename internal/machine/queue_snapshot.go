@@ -42,11 +42,11 @@ func (q *Queue[T]) appendWaiters(b []byte, item func([]byte, T) []byte) []byte {
 	return q.appendHeld(AppendWhos(AppendWhos(b, q.transfersOut), q.transfersIn), item)
 }
 
-// appendHeld appends which takers claim, the returned items and the claims. If there is none of these, it appends
-// nothing, so that replicas which know no claims write the same bytes.
+// appendHeld appends which takers claim, the front, the returned items and the claims. If there is none of these, it
+// appends nothing, so that replicas which know no claims write the same bytes.
 func (q *Queue[T]) appendHeld(b []byte, item func([]byte, T) []byte) []byte {
 	begin, h := len(b), &q.held
-	needed := h.claimed+len(h.returned) > 0
+	needed := h.claimed+len(h.returned) > 0 || q.front != 0
 	for i := range q.takers.Len() {
 		b, needed = binenc.AppendBool(b, q.takers.At(i).claims), needed || q.takers.At(i).claims
 	}
@@ -65,7 +65,7 @@ func (q *Queue[T]) appendHeld(b []byte, item func([]byte, T) []byte) []byte {
 		}
 	}
 
-	b = binary.AppendUvarint(b, h.lastPlace)
+	b = binary.AppendUvarint(binary.AppendUvarint(b, q.front), h.lastPlace)
 	appendList(h.returned)
 	b = binary.AppendUvarint(b, uint64(len(h.claims)))
 	for _, claim := range h.claimsInOrder() {
@@ -98,7 +98,7 @@ func (q *Queue[T]) restoreHeld(r *binenc.Reader, parse func([]byte) (T, error)) 
 		}
 	}
 
-	q.held.lastPlace = r.Uvarint()
+	q.front, q.held.lastPlace = r.Uvarint(), r.Uvarint()
 	readList(func(held heldItem[T]) {
 		q.held.returned = append(q.held.returned, held)
 		q.countReturned(&held, 1)

@@ -163,6 +163,8 @@ func (x *queue) apply(c *call) {
 		x.take(c, most, false)
 	case proto.VerbQueueConfirm, proto.VerbQueueRelease, proto.VerbQueuePutBack:
 		x.endClaim(c)
+	case proto.VerbQueuePreview:
+		x.preview(c)
 	case proto.VerbQueuePeek:
 		x.Peek(&c.valueEffects, who)
 	case proto.VerbQueueLen:

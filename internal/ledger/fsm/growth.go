@@ -80,7 +80,7 @@ func (c *call) growthOf(o *object, op *proto.Op) growth {
 	// These read.
 	case proto.VerbCounterLoad, proto.VerbLatchLoad, proto.VerbElectionLeader, proto.VerbTaskWatch,
 		proto.VerbMapLoad, proto.VerbMapLen, proto.VerbMapRange, proto.VerbMapTimeLeft,
-		proto.VerbQueuePeek, proto.VerbQueuePeekAt, proto.VerbQueueLen, proto.VerbProgramFetch,
+		proto.VerbQueuePeek, proto.VerbQueuePeekAt, proto.VerbQueuePreview, proto.VerbQueueLen, proto.VerbProgramFetch,
 		proto.IfCounterIs, proto.IfMapRevision, proto.IfQueueLen, proto.IfQueueItem, proto.IfSpaceAnswers:
 
 	// These free memory, or change something in place.

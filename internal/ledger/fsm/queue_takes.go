@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"math"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -10,9 +9,11 @@ import (
 	"github.com/distgear/distgear/internal/machine"
 )
 
-// maxPreview is the size of the largest item that is sent as a preview. With several consumers, most previews
-// are of no use.
-const maxPreview = 4 << 10
+// The limits of a preview, in bytes. A previewed item is sent twice, which for a large one costs more than a round trip.
+const (
+	maxPreviewItem = 4 << 10
+	maxPreview     = 256 << 10
+)
 
 // takeIsConfirmed reports whether the sender of c.op, a take, has to confirm what it gets.
 func (c *call) takeIsConfirmed() bool {
@@ -55,26 +56,42 @@ func (x *queue) take(c *call, most int, wait bool) {
 
 // takePreviewed removes the next item if the sender of c.op has decoded it already, and reports whether it did.
 func (x *queue) takePreviewed(c *call) bool {
-	known := c.op.Key[len(proto.TakeConfirmed):]
-	if len(known) == 0 {
+	known := binenc.NewReader(c.op.Key[len(proto.TakeConfirmed):])
+	if len(known.Rest()) == 0 || machine.Session(known.Uvarint()) != c.ses.id {
 		return false
 	}
-	next := x.preview(c)
-	if digest := sha256.Sum256([]byte(next.S)); next.S == "" || !bytes.Equal(digest[:], known) {
-		return false
+	item, ok := x.TakeBelow(&c.valueEffects, c.ses.id, known.Uvarint())
+	if ok {
+		front, length := x.backlog()
+		c.valueEffects.Add(machine.Effect[Value]{To: c.who(), Code: machine.Done, Num: front, Aux: length, Val: item})
 	}
-
-	x.RemoveNextFor(&c.valueEffects, c.ses.id)
-	c.valueEffects.Add(machine.Effect[Value]{To: c.who(), Code: machine.Done, Val: x.preview(c)})
-	return true
+	return ok
 }
 
-// preview returns the item that is next for c.ses, or the zero Value if there is none or it is large.
-func (x *queue) preview(c *call) Value {
-	if next, _ := x.NextFor(c.ses.id); len(next.S) <= maxPreview {
-		return next
+// backlog returns the number of the first item that a preview can show, and how many such items there are.
+func (x *queue) backlog() (front, length uint64) {
+	front, end := x.Numbers()
+	return front, end - front
+}
+
+// preview handles VerbQueuePreview.
+func (x *queue) preview(c *call) {
+	if !c.rules.Strict {
+		c.invalid()
+		return
 	}
-	return Value{}
+
+	front, end := x.Numbers()
+	first := max(front, c.op.A)
+	var items []byte
+	for n := first; n < end && n-first < c.op.B && len(items) < maxPreview; n++ {
+		item := x.Numbered(n).S
+		if len(item) > maxPreviewItem {
+			break
+		}
+		items = binenc.AppendBytes(items, item)
+	}
+	c.valueEffects.Add(machine.Effect[Value]{To: c.who(), Code: machine.OK, Num: first, Val: Value{S: string(items)}})
 }
 
 // endClaim handles VerbQueueConfirm, VerbQueueRelease and VerbQueuePutBack. It answers OK, or Stale if the claim
@@ -103,7 +120,7 @@ func (x *queue) endClaim(c *call) {
 	if !held {
 		answer.Code = machine.Stale
 	} else if o.B == 1 {
-		answer.Val = x.preview(c)
+		answer.Num, answer.Aux = x.backlog()
 	}
 	out.Add(answer)
 }

@@ -89,18 +89,20 @@ const (
 	IfQueueItem       // A: a position; Key: the SHA-256 of the item there
 
 	// From LevelStrict on:
-	VerbQueueConfirm // A: the request of the claim; Val: the positions of the items that are rejected, as uvarints; B: 1 asks for a preview; Key, in a transaction: the claim's session, as a uvarint
+	VerbQueueConfirm // A: the request of the claim; Val: the positions of the items that are rejected, as uvarints; B: 1 asks for the backlog; Key, in a transaction: the claim's session, as a uvarint
 	VerbQueueRelease // A: the request of the claim
 	VerbQueuePutBack // Val
+	VerbQueuePreview // A: the number of an item; B: the most items wanted; the answer has the first one's number in Num, and the items in Val, each with its length
 )
 
 // TakeConfirmed begins the Key of a take whose sender confirms the items. From LevelStrict on, such a take is a
 // claim, and is answered Granted. Below that level the Key is ignored, so a node need not know the level.
 //
 // A second round trip for each item would halve the speed of a consumer. So the answer to a VerbQueueConfirm may
-// have a preview in Val: the item that is next for the session, if it is small. The node decodes it, and
-// appends its SHA-256 to the Key of its next take. If the item is still next, the hub removes it, and answers Done
-// with another preview.
+// report the backlog: the number of the first item in Num, and how many there are in Aux. The node then decodes
+// items in advance (VerbQueuePreview), and appends two uvarints to the Key of a take: its session, and the number
+// below which it has decoded all items. If the next item is one of those, the hub removes it, and answers Done with
+// the item and the backlog.
 const TakeConfirmed = "c"
 
 // The verbs of a topic.
@@ -145,7 +147,7 @@ var verbNames = map[Verb]string{
 	VerbMapWatch: "watch", VerbMapUnwatch: "unwatch", VerbMapDrop: "drop", VerbMapTimeLeft: "time left",
 
 	VerbQueuePut: "put", VerbQueueTake: "take", VerbQueueDrain: "drain", VerbQueuePeek: "peek", VerbQueueLen: "length", VerbQueueTransfer: "transfer",
-	VerbQueueConfirm: "confirm", VerbQueueRelease: "release", VerbQueuePutBack: "put back",
+	VerbQueueConfirm: "confirm", VerbQueueRelease: "release", VerbQueuePutBack: "put back", VerbQueuePreview: "preview",
 	VerbTopicPublish: "publish", VerbTopicSubscribe: "subscribe", VerbTopicUnsubscribe: "unsubscribe",
 	VerbElectionCampaign: "campaign", VerbElectionResign: "resign", VerbElectionObserve: "observe",
 

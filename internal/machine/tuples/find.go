@@ -15,19 +15,11 @@ const Truncated = 1
 //
 //   - OK, now or later: Num is the number of matches, and Val has their records unless they were
 //     only counted. The revision of a claimed entry is the token of its claim. Aux may be Truncated.
-//   - Granted, later, instead of OK for the mode Receive.
+//   - Granted instead of OK for the mode Receive.
 //   - Refused with Aux machine.Empty: there are fewer than q.Min matches, and the caller does not wait.
 //   - Invalid with Aux Truncated: q.Min matches do not fit into an answer. Nothing is changed.
 func (s *Space) Find(out *Out, who machine.Who, q *Query, wait bool, now int64) {
-	// A session that has just asked is alive. One that waits may have died unnoticed.
-	mode := q.Mode
-	if mode == Receive {
-		q.Mode = Take
-	}
-	missing := s.answer(out, who, q, nil, now)
-	q.Mode = mode
-
-	switch {
+	switch missing := s.answer(out, who, q, nil, now); {
 	case missing == 0:
 	case wait && who.Req != 0 && q.Mode != Reserve && q.Mode != Count:
 		w := &listener{who: who, query: *q, missing: missing}

@@ -17,7 +17,7 @@ const (
 	Take         // removes them
 	Claim        // hides them until they are confirmed or given back
 	Reserve      // reads matches that are not reserved, and reserves them for a transaction
-	Receive      // is Take, but if it had to wait, the space keeps the matches as claimed until Received
+	Receive      // is Take, but the space keeps the matches as claimed until Received
 	modeEnd
 )
 

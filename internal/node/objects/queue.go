@@ -136,7 +136,7 @@ func (q *Queue[T]) Take(ctx context.Context, wait bool) (v T, ok bool, err error
 		return q.alone.take(ctx, wait)
 	}
 
-	var last T // a preview that was outdated is decoded before the item
+	var last T // previews are decoded before the item
 	ok, err = q.Core.take(ctx, takeOp(proto.VerbQueueTake, 1, wait), wait, true, func(item []byte) (err error) {
 		last, err = q.decode(item)
 		return err

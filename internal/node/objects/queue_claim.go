@@ -63,7 +63,7 @@ func (q *QueueCore) claim(ctx context.Context, wait bool, decode func(item []byt
 	}
 
 	for {
-		d := &delivery{}
+		d := &delivery{obj: q.object()}
 		switch err := q.request(ctx, takeOp(proto.VerbQueueTake, 1, wait), wait, d); {
 		case errors.Is(err, ledger.ErrLost):
 			continue // a claim ends with its session
@@ -79,7 +79,7 @@ func (q *QueueCore) claim(ctx context.Context, wait bool, decode func(item []byt
 		}
 
 		if _, rejected, err := q.decodeAll(d, decode); err != nil {
-			return nil, errors.Join(err, q.confirm(ctx, d, nil, rejected, false))
+			return nil, errors.Join(err, q.confirm(ctx, d, nil, rejected))
 		}
 		return &QueueClaim{Attempts: d.attempts, who: d.claim, obj: d.obj}, nil
 	}

@@ -16,8 +16,8 @@ import (
 // once. It performs the operations of a cluster, on encoded items.
 type QueueCore struct {
 	*Base
-	bound   machine.Bound
-	preview atomic.Pointer[[]byte] // the item that was next after the latest take; see proto.TakeConfirmed
+	bound     machine.Bound
+	lookahead atomic.Pointer[lookahead] // nil before the first take of a single item
 }
 
 // newQueueCore returns the core of a queue. typeFault is the result of codec.Of.EncodeFault for its items.
@@ -52,7 +52,7 @@ func (q *QueueCore) putResult(code machine.Code, wait bool) (bool, error) {
 	switch {
 	case code == machine.OK:
 		return true, nil
-	case code == machine.Refused && wait: // a queue without a capacity does not let anybody wait
+	case code == machine.Refused && wait: // a queue without a capacity lets no putter wait
 		return false, q.fullError()
 	case code == machine.Refused:
 		return false, nil

@@ -3,7 +3,6 @@ package objects
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,30 +14,32 @@ import (
 
 // A take has three steps: the hub grants items, the node decodes them, and the hub deletes those that the node
 // confirms. Only then does the caller get them. Confirming in the background would save the caller a round trip,
-// but if the node were cut off at that moment, the hub would give the items to a second taker. The preview of
-// proto.TakeConfirmed saves that round trip instead.
+// but if the node were cut off at that moment, the hub would give the items to a second taker. A lookahead
+// saves that round trip instead.
 
 // A delivery collects the answer to a take.
 type delivery struct {
 	obj       *ledger.Object
-	previewed []byte // the item that the node has decoded in advance, or nil
-	isKept    bool   // see IsKept
+	lookahead *lookahead // may be nil
+	isKept    bool       // see IsKept
 
-	// code is Granted for a claim, Done if previewed was removed, and OK below proto.LevelStrict, where
+	// code is Granted for a claim, Done if a previewed item was removed, and OK below proto.LevelStrict, where
 	// the hub does not keep the items.
 	code     machine.Code
 	claim    machine.Who
 	attempts int    // of the last item
 	data     []byte // the items, one after the other
 	ends     []int  // of each item in data
-	preview  []byte
 }
 
 // Collect implements ledger.Collector.
 func (d *delivery) Collect(of machine.Session, o *proto.Output) (done bool) {
 	d.code, d.claim = o.Code, machine.Who{Session: of, Req: o.Req}
+	if o.Code == machine.Done {
+		d.data = bytes.Clone(o.Val)
+		d.lookahead.noteFront(of, o)
+	}
 	if o.Code != machine.OK && o.Code != machine.Granted {
-		d.preview = bytes.Clone(o.Val)
 		return true
 	}
 
@@ -57,7 +58,7 @@ func (d *delivery) Return(o *proto.Output) (ops []proto.Op, done bool) {
 	case o.Code == machine.Granted:
 		return nil, false
 	case o.Code == machine.Done:
-		return []proto.Op{{Verb: proto.VerbQueuePutBack, Val: d.previewed}}, true
+		return []proto.Op{{Verb: proto.VerbQueuePutBack, Val: bytes.Clone(o.Val)}}, true
 	case o.Code == machine.OK:
 		return []proto.Op{{Verb: proto.VerbQueuePut, Val: bytes.Clone(o.Val)}}, isLast
 	}
@@ -77,14 +78,16 @@ func (d *delivery) item(i int) []byte {
 
 // A confirmation collects the answer to a VerbQueueConfirm.
 type confirmation struct {
-	accepted [][]byte
-	code     machine.Code
-	preview  []byte
+	accepted  [][]byte
+	lookahead *lookahead // may be nil
+	code      machine.Code
 }
 
 // Collect implements ledger.Collector.
-func (c *confirmation) Collect(_ machine.Session, o *proto.Output) (done bool) {
-	c.code, c.preview = o.Code, bytes.Clone(o.Val)
+func (c *confirmation) Collect(of machine.Session, o *proto.Output) (done bool) {
+	if c.code = o.Code; c.code == machine.OK {
+		c.lookahead.noteFront(of, o)
+	}
 	return true
 }
 
@@ -107,10 +110,10 @@ func takeOp(verb proto.Verb, limit int, wait bool) proto.Op {
 	return op
 }
 
-// request sends a take, and collects its answer in d. Its error is one of package ledger.
+// request sends a take to d.obj, and collects its answer in d. Its error is one of package ledger.
 func (q *QueueCore) request(ctx context.Context, op proto.Op, wait bool, d *delivery) error {
-	d.isKept = d.previewed == nil && q.Node.HasLevel(proto.LevelStrict)
-	if d.obj = q.object(); wait {
+	d.isKept = len(op.Key) == len(proto.TakeConfirmed) && q.Node.HasLevel(proto.LevelStrict)
+	if wait {
 		return d.obj.WaitInto(ctx, op, d)
 	}
 	return d.obj.DoInto(ctx, op, d, false)
@@ -118,17 +121,19 @@ func (q *QueueCore) request(ctx context.Context, op proto.Op, wait bool, d *deli
 
 // take performs a takeOp, and calls decode with each item. An item for which decode fails stays in the queue.
 // taken says that the others belong to the caller, who may also get an error. With usePreview, op must ask for one
-// item, and decode may first be called with another one that is not taken.
+// item, and decode may first be called with others that are not taken.
 func (q *QueueCore) take(ctx context.Context, op proto.Op, wait, usePreview bool, decode func(item []byte) error) (taken bool, err error) {
 	q.Node.Ledger.BeginTake()
 	defer q.Node.Ledger.EndTake()
 
-	d := &delivery{}
+	d := &delivery{obj: q.object()}
 	if usePreview {
-		if preview := q.preview.Swap(nil); preview != nil && decode(*preview) == nil {
-			digest := sha256.Sum256(*preview)
-			d.previewed, op.Key = *preview, append(op.Key, digest[:]...)
-		}
+		l := q.currentLookahead(d.obj)
+		l.addTakers(1)
+		defer l.addTakers(-1)
+
+		l.decodeArrived(decode)
+		d.lookahead, op.Key = l, append(op.Key, l.prepareTake()...)
 	}
 
 	err = q.userError("take", q.request(ctx, op, wait, d))
@@ -142,14 +147,17 @@ func (q *QueueCore) take(ctx context.Context, op proto.Op, wait, usePreview bool
 	case err != nil, d.code == machine.Refused:
 		return false, err
 	case d.code == machine.Done:
-		q.keepPreview(d.preview)
+		if err := decode(d.data); err != nil { // although its preview has decoded
+			d.obj.Return(d.claim.Session, proto.Op{Verb: proto.VerbQueuePutBack, Val: d.data})
+			return false, err
+		}
 		return true, nil
 	case d.code != machine.Granted:
 		return false, q.invalidError("take")
 	}
 
 	accepted, rejected, decodeErr := q.decodeAll(d, decode)
-	if err := q.confirm(ctx, d, accepted, rejected, usePreview); err != nil {
+	if err := q.confirm(ctx, d, accepted, rejected); err != nil {
 		return false, errors.Join(err, decodeErr)
 	}
 	return len(accepted) > 0, decodeErr
@@ -180,28 +188,21 @@ func (q *QueueCore) decodeAll(d *delivery, decode func(item []byte) error) (acce
 }
 
 // confirm ends the claim of d: the hub deletes the accepted items, and keeps the rejected ones.
-func (q *QueueCore) confirm(ctx context.Context, d *delivery, accepted [][]byte, rejected []int, wantsPreview bool) error {
+func (q *QueueCore) confirm(ctx context.Context, d *delivery, accepted [][]byte, rejected []int) error {
 	op := proto.Op{Verb: proto.VerbQueueConfirm, A: d.claim.Req}
 	for _, i := range rejected {
 		op.Val = binary.AppendUvarint(op.Val, uint64(i))
 	}
-	if wantsPreview {
+	if d.lookahead != nil {
 		op.B = 1
 	}
 
-	c := &confirmation{accepted: accepted}
+	c := &confirmation{accepted: accepted, lookahead: d.lookahead}
 	if err := d.obj.Confirm(ctx, d.claim.Session, op, c); err != nil {
 		return withCause(ctx, q.userError("take", err))
 	}
 	if c.code != machine.OK {
 		return q.invalidError("take")
 	}
-	q.keepPreview(c.preview)
 	return nil
-}
-
-func (q *QueueCore) keepPreview(item []byte) {
-	if len(item) > 0 {
-		q.preview.Store(&item)
-	}
 }

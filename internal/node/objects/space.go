@@ -50,6 +50,7 @@ type spaceCall struct {
 	sent    []byte
 	scratch []byte
 	session machine.Session // in which it was answered
+	isKept  bool            // see IsKept
 }
 
 // Collect implements ledger.Collector.
@@ -70,6 +71,9 @@ func (c *spaceCall) Return(o *proto.Output) (ops []proto.Op, done bool) {
 	}
 	return ops, true
 }
+
+// IsKept implements ledger.Claimer.
+func (c *spaceCall) IsKept() bool { return c.isKept }
 
 // A receipt collects the answer to the VerbSpaceReceived for a list of records.
 type receipt struct{ records []byte }
@@ -187,7 +191,7 @@ func (s *Space) Find(ctx context.Context, what string, q *tuples.Query, wait boo
 		c.op.A = 1
 	}
 	if c.op.A == 1 && !s.Node.Ledger.Alone() {
-		c.op.Key = []byte(proto.TakeConfirmed)
+		c.op.Key, c.isKept = []byte(proto.TakeConfirmed), s.Node.HasLevel(proto.LevelStrict)
 		s.Node.Ledger.BeginTake()
 		defer s.Node.Ledger.EndTake()
 	}
@@ -225,7 +229,7 @@ func (s *Space) Find(ctx context.Context, what string, q *tuples.Query, wait boo
 	return Found{int(c.num), c.code != machine.Refused && c.aux == tuples.Truncated}, nil
 }
 
-// confirmReceipt has the hub delete the entries that it has granted to a waiting take.
+// confirmReceipt has the hub delete the entries that it has granted to a take.
 func (s *Space) confirmReceipt(ctx context.Context, what string, c *spaceCall) error {
 	op := proto.Op{Verb: proto.VerbSpaceReceived}
 	for _, r := range parseRecords(c.val) {
