@@ -21,6 +21,9 @@ func openTable(ctx context.Context, db *sql.DB, name, cluster string) (*table, e
 	if err := t.checkConnections(ctx); err != nil {
 		return nil, err
 	}
+	if err := t.checkSync(ctx); err != nil {
+		return nil, err
+	}
 
 	// The tables are looked up first, because the program's role may not be allowed to create any. Of processes that
 	// create a table at the same moment, PostgreSQL fails all but one.
@@ -127,6 +130,19 @@ func dialectOf(ctx context.Context, db *sql.DB) (Dialect, error) {
 		return "", fmt.Errorf("the database responds neither as PostgreSQL nor as SQLite: %w", errors.Join(first, err))
 	}
 	return SQLite, nil
+}
+
+// checkSync returns an error if SQLite may lose a commit. Each insert checks its own connection again.
+func (t *table) checkSync(ctx context.Context) error {
+	if t.dialect != SQLite {
+		return nil
+	}
+
+	synced, err := queryOne(ctx, t, statement{text: `SELECT ` + isSynced}, column[bool])
+	if err == nil && !synced {
+		return errUnsynced
+	}
+	return err
 }
 
 // checkConnections returns an error if the program's transactions would fail because the forwarder uses a second

@@ -119,8 +119,8 @@ func Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 // db: if they often wait for connections, give the outbox a pool of its own, so that the forwarder does not.
 //
 // Open returns [distgear.ErrInvalid] if the table belongs to another cluster, if row-level security may hide rows
-// from the forwarder, and for an SQLite database with several connections that is in memory or has no busy_timeout,
-// whose transactions the forwarder would make fail.
+// from the forwarder, and if SQLite does not sync its commits. It does so too for an SQLite database with several
+// connections that is in memory or has no busy_timeout, whose transactions the forwarder would make fail.
 func (c Config) Open(ctx context.Context, n *distgear.Node, db *sql.DB) (*Outbox, error) {
 	faults := c.faults()
 	if n == nil {

@@ -95,9 +95,11 @@ func newTable(db *sql.DB, d Dialect, name, cluster string) *table {
 func (t *table) named(name, ownerName string) *table {
 	other := *t
 	other.name, other.ownerName = name, ownerName
-	other.insert = other.expand(`INSERT INTO {rows} (level, written, nonce, executor, name, id, work) VALUES ({level}, {now}, ?, ?, ?, ?, ?)`)
+	const insert = `INSERT INTO {rows} (level, written, nonce, executor, name, id, work) VALUES ({level}, %s, ?, ?, ?, ?, ?)%s`
 	if t.dialect == PostgreSQL {
-		other.insert += ` RETURNING ` + requireSync
+		other.insert = other.expand(fmt.Sprintf(insert, `{now}`, ` RETURNING `+requireSync))
+	} else { // the column's NOT NULL refuses the row; see isUnsynced
+		other.insert = other.expand(fmt.Sprintf(insert, `CASE WHEN `+isSynced+` THEN {now} END`, ``))
 	}
 	return &other
 }
@@ -105,6 +107,20 @@ func (t *table) named(name, ownerName string) *table {
 // requireSync is an expression that makes a transaction of PostgreSQL wait for the disk when it commits. Otherwise
 // the forwarder could see a row that a crash of the database then takes back.
 const requireSync = `CASE WHEN current_setting('synchronous_commit') = 'off' THEN set_config('synchronous_commit', 'local', true) END`
+
+// isSynced is an expression that is true if a power failure takes back no commit of a connection to SQLite. With the
+// journal mode DELETE, only EXTRA syncs the deletion of the journal, which is the commit. A transaction cannot change
+// the setting, and each connection has its own.
+const isSynced = `((SELECT synchronous FROM pragma_synchronous) >= 2 + (SELECT journal_mode = 'delete' FROM pragma_journal_mode)
+	OR (SELECT file = '' FROM pragma_database_list WHERE name = 'main'))`
+
+var errUnsynced = fmt.Errorf("%w: SQLite may lose a commit in a power failure, after its work has run: add _pragma=journal_mode(WAL)&_pragma=synchronous(FULL) "+
+	"to the database's address, or _journal_mode=WAL&_synchronous=FULL for go-sqlite3; the journal mode DELETE needs EXTRA instead", distgear.ErrInvalid)
+
+// isUnsynced reports whether an insert has failed because isSynced is false.
+func (t *table) isUnsynced(err error) bool {
+	return t.dialect == SQLite && strings.Contains(err.Error(), "NOT NULL constraint failed: "+t.bareName+".written")
+}
 
 // in returns a table like t whose two tables are in other schemas. Those are quoted where SQL requires it.
 func (t *table) in(schema, ownerSchema string) *table {

@@ -67,7 +67,9 @@ func (s *sqlSink) Node() *nodeapi.Node { return s.box.node }
 func (s *sqlSink) Add(ctx context.Context, w *txwork.Work) error {
 	t := s.box.table
 	if err := s.exec(ctx, t.insert, rand.Int64(), w.Executor, asText(w.Spec.Kind), asText(w.Spec.ID), w.Encode()); err != nil {
-		if hasCode(err, uniqueViolation) {
+		if t.isUnsynced(err) {
+			err = errUnsynced
+		} else if hasCode(err, uniqueViolation) {
 			err = fmt.Errorf("%w; the sequence of the column number has restarted: set it above the table's highest number", err)
 		}
 		return fmt.Errorf("writing %s to outbox %s: %w", w, t.name, t.withGrants(err))

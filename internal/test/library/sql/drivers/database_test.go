@@ -37,7 +37,7 @@ func eachDriver(t *testing.T, body func(t *testing.T, d *database)) {
 
 	for _, name := range drivers {
 		t.Run(name, func(t *testing.T) {
-			address := "file:" + filepath.Join(t.TempDir(), "shop.db") + "?_pragma=busy_timeout(60000)&_pragma=journal_mode(WAL)&_pragma=synchronous(OFF)"
+			address := "file:" + filepath.Join(t.TempDir(), "shop.db") + "?_pragma=busy_timeout(60000)&_pragma=journal_mode(WAL)"
 			schema := randomName()
 			if name != sqlite {
 				address = server + "&search_path=" + schema

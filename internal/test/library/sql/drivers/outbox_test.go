@@ -632,6 +632,51 @@ func TestOutbox_Invalid(t *testing.T) {
 	}
 }
 
+func TestOutbox_SQLiteMustSync(t *testing.T) {
+	t.Parallel()
+	ctx, s := t.Context(), newShop()
+	n := testcluster.Join(t, distgear.Config{Handlers: []distgear.Handler{s.ship, s.order}})
+	open := func(file, mode, synchronous string) *sql.DB {
+		db, err := sql.Open(sqlite, "file:"+file+"?_pragma=journal_mode("+mode+")&_pragma=synchronous("+synchronous+")")
+		check(t, err)
+		t.Cleanup(func() { db.Close() })
+		db.SetMaxOpenConns(1)
+		return db
+	}
+	isRefusal := func(err error) bool {
+		return errors.Is(err, distgear.ErrInvalid) && strings.Contains(err.Error(), "synchronous(FULL)")
+	}
+
+	for setting, want := range map[[2]string]bool{
+		{"WAL", "OFF"}: false, {"WAL", "NORMAL"}: false, {"DELETE", "FULL"}: false,
+		{"WAL", "FULL"}: true, {"TRUNCATE", "FULL"}: true, {"DELETE", "EXTRA"}: true, {"MEMORY", "OFF"}: true,
+	} {
+		file := filepath.Join(t.TempDir(), "shop.db")
+		if setting[0] == "MEMORY" {
+			file = ":memory:"
+		}
+		db := open(file, setting[0], setting[1])
+		box, err := onlyWrites.Open(ctx, n, db)
+		if want && err != nil || !want && !isRefusal(err) {
+			t.Errorf("Open with %v: %v", setting, err)
+		}
+		if err != nil {
+			continue
+		}
+
+		// The setting of one connection may change after Open.
+		d, raise := &database{db: db}, func(tx *transaction) error { return errorOf(s.order.RaiseIn(ctx, tx, "desk")) }
+		d.commit(t, box, raise)
+		d.exec(t, "PRAGMA synchronous = NORMAL")
+		tx, err := d.begin(ctx, box)
+		check(t, err)
+		if err := raise(tx); isRefusal(err) == (file == ":memory:") {
+			t.Errorf("a raise with NORMAL, after Open with %v: %v", setting, err)
+		}
+		check(t, tx.rollback())
+	}
+}
+
 func TestOutbox_InABubble(t *testing.T) {
 	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
 		db, err := sql.Open(sqlite, ":memory:")
