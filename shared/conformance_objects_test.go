@@ -383,7 +383,7 @@ func queueClient(size int) func(ctx context.Context, c *user[history.QueueIn, hi
 			case c.deploying && (errors.Is(err, distgear.ErrLeft) || errors.Is(err, shared.ErrSessionLost)):
 				p.Never()
 				return err
-			case in.Verb == history.Take && (errors.Is(err, distgear.ErrUnknown) || errors.Is(err, shared.ErrSessionLost) || !wait && errors.Is(err, context.DeadlineExceeded)):
+			case in.Verb == history.Take && (errors.Is(err, distgear.ErrUnknown) || errors.Is(err, shared.ErrSessionLost)):
 				c.disorder() // as Queue says: an item may be away for a while
 			case errors.Is(err, distgear.ErrUnknown):
 				p.Unknown()
