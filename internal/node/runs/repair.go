@@ -161,6 +161,12 @@ func (r *runRepair) readRun(ctx context.Context, id record.RunID) (run *foundRun
 // repairRun repairs one run, and returns it as it was, or empty if it cannot be read. The error may be a skip.
 func (r *runRepair) repairRun(ctx context.Context, id record.RunID) (*foundRun, error) {
 	run, err := r.readRun(ctx, id)
+	resumes := r.Action == record.RepairRetry || r.Action == record.RepairRollback || r.Action == record.RepairKeep
+	if err == nil && resumes && durable.IsBeingRetried(&run.view) {
+		if run.view, err = r.Durable.InspectAfterRetry(ctx, string(id)); err == nil {
+			run.Run, err = recordFromView(id, run.view)
+		}
+	}
 	if err != nil {
 		return &foundRun{}, err
 	}

@@ -89,12 +89,9 @@ func checkStrict(t *testing.T, n *distgear.Node, name string) {
 	w := handleStrict(t, n, name)
 	failing, asking := record.RunID(name+"-failing"), record.RunID(name+"-asking")
 
-	// Each handler that joins gets to try the parked run, and a repair skips the run meanwhile.
-	testkit.Eventually(t, "the parked run is rolled back", func() bool {
-		_, err := n.RepairRuns(ctx, record.Repair{Action: record.RepairRollback, IDs: []record.RunID{failing}}, nil)
-		must.OK(t, err)
-		return len(w.undone) > 0
-	})
+	sum, err := n.RepairRuns(ctx, record.Repair{Action: record.RepairRollback, IDs: []record.RunID{failing}}, nil)
+	must.OK(t, err)
+	must.Equal(t, "runs that were rolled back", sum.Done, 1)
 	must.Equal(t, "the undone input", testkit.Receive(t, "the undo", w.undone), "lamp")
 
 	must.Fail(t, n.TellRun(ctx, asking, distgear.Signal{Name: "note", Value: 2, ID: "note"}), distgear.ErrConflict)

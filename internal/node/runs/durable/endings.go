@@ -29,14 +29,10 @@ func (c *Client) ResumeWithChoice(ctx context.Context, id string, v *runlog.View
 		return err
 	}
 
-	signal := runlog.AppendSignal(nil, &runlog.Signal{Name: choice})
-	if _, err := c.do(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Key: []byte(id), Val: signal}, false); err != nil {
+	if err := c.resumeWithSignal(ctx, id, choice); err != nil {
 		return err
 	}
 	if err := c.AddNote(ctx, id, verb, why); err != nil {
-		return err
-	}
-	if err := c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry}); err != nil {
 		return err
 	}
 	return c.awaitResumed(ctx, id, Adopt, v)

@@ -18,6 +18,8 @@ import (
 const (
 	// resumeTimeout is how long to wait for a parked run to make progress or be parked again.
 	resumeTimeout = 3 * time.Second
+	// maxAwaitedOwners is how many owners awaitRetry waits for. A run that has resumed may change its owner without end.
+	maxAwaitedOwners = 8
 	// pollInterval is the time between two checks during these waits.
 	pollInterval = 20 * time.Millisecond
 )
@@ -88,7 +90,7 @@ func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what ui
 		return err
 	}
 	if err = c.Operate(bounded, id, what, ""); err != nil && what == Adopt && parked {
-		if current, inspectErr := c.Inspect(bounded, id); inspectErr == nil && isBeingRetried(&current) {
+		if current, inspectErr := c.Inspect(bounded, id); inspectErr == nil && IsBeingRetried(&current) {
 			return c.OperateAndWait(bounded, ctx, id, what) // a node has joined and tries it again
 		}
 	}
@@ -128,9 +130,9 @@ func (c *Client) awaitResumed(ctx context.Context, id string, what uint64, befor
 	return nil
 }
 
-// isBeingRetried reports whether a run was parked and may be parked again in a moment. A node that
+// IsBeingRetried reports whether a run was parked and may be parked again in a moment. A node that
 // joins retries parked runs.
-func isBeingRetried(v *runlog.View) bool {
+func IsBeingRetried(v *runlog.View) bool {
 	if v.State != taskqueue.Leased && v.State != taskqueue.Ready || len(v.Owners) == 0 {
 		return false
 	}
@@ -138,14 +140,29 @@ func isBeingRetried(v *runlog.View) bool {
 	return !last.Lost && last.Text != ""
 }
 
-// awaitRetry waits up to resumeTimeout while a run is being retried, and returns its latest state.
+// InspectAfterRetry is Inspect, but first waits for the result if a node that has joined tries the parked run.
+func (c *Client) InspectAfterRetry(ctx context.Context, id string) (runlog.View, error) {
+	v, err := c.Inspect(ctx, id)
+	if err != nil {
+		return v, err
+	}
+	return c.awaitRetry(ctx, id, v)
+}
+
+// awaitRetry waits while a run is being retried, and returns its latest state. The nodes try the run in turn, and each
+// gets resumeTimeout.
 func (c *Client) awaitRetry(ctx context.Context, id string, v runlog.View) (runlog.View, error) {
-	for end := time.Now().Add(resumeTimeout); isBeingRetried(&v) && time.Now().Before(end) && ctx.Err() == nil; {
+	first := v.Epoch
+	for end := time.Now().Add(resumeTimeout); IsBeingRetried(&v) && time.Now().Before(end) && ctx.Err() == nil; {
 		time.Sleep(pollInterval)
-		var err error
-		if v, err = c.Inspect(ctx, id); err != nil {
-			return v, err
+		current, err := c.Inspect(ctx, id)
+		if err != nil {
+			return current, err
 		}
+		if current.Epoch != v.Epoch && current.Epoch-first <= maxAwaitedOwners {
+			end = time.Now().Add(resumeTimeout)
+		}
+		v = current
 	}
 	return v, nil
 }

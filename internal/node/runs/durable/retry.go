@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
@@ -38,7 +39,7 @@ func (c *Client) Resume(ctx context.Context, id string, v *runlog.View, why stri
 	if err := c.requireHandler(ctx, id, v.Kind); err != nil {
 		return err
 	}
-	if err := c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: Adopt, Val: []byte(why)}); err != nil {
+	if err := c.resumeParked(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: Adopt, Val: []byte(why)}); err != nil {
 		return err
 	}
 	return c.awaitResumed(ctx, id, Adopt, v)
@@ -51,11 +52,7 @@ func (c *Client) ResumeUnsent(ctx context.Context, id string, v *runlog.View, wh
 	}
 
 	// The signal permits, rather than restricts, so it does no harm if the wrong owner takes it, or none does.
-	signal := runlog.AppendSignal(nil, &runlog.Signal{Name: journal.RetrySignal})
-	if _, err := c.do(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Key: []byte(id), Val: signal}, false); err != nil {
-		return err
-	}
-	if err := c.operateIfUnchanged(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry}); err != nil {
+	if err := c.resumeWithSignal(ctx, id, journal.RetrySignal); err != nil {
 		return err
 	}
 	if err := c.AddNote(ctx, id, runlog.AdoptVerb, why); err != nil {
@@ -67,6 +64,39 @@ func (c *Client) ResumeUnsent(ctx context.Context, id string, v *runlog.View, wh
 		_ = c.AddNote(ctx, id, runlog.AdoptVerb, runlog.AdoptRefused) // without it, a repetition needs another reason
 	}
 	return err
+}
+
+// resumeWithSignal stores an operator's signal for a parked run, and has an owner take the run.
+func (c *Client) resumeWithSignal(ctx context.Context, id, name string) error {
+	signal := runlog.AppendSignal(nil, &runlog.Signal{Name: name})
+	if _, err := c.do(ctx, id, proto.Op{Verb: proto.VerbRunSignal, Key: []byte(id), Val: signal}, false); err != nil {
+		return err
+	}
+
+	// If the run continues without this request, its owner has the signal all the same.
+	if err := c.resumeParked(ctx, id, proto.Op{Verb: proto.VerbTaskOperate, A: proto.TaskRetry}); !errors.Is(err, ErrChanged) {
+		return err
+	}
+	return nil
+}
+
+// resumeParked sends an operation that applies only to a parked run. Each node that joins gets to try such a run, so
+// resumeParked returns ErrChanged only if the run is not parked again after that.
+func (c *Client) resumeParked(ctx context.Context, id string, op proto.Op) error {
+	for {
+		err := c.operateIfUnchanged(ctx, id, op)
+		if !errors.Is(err, ErrChanged) {
+			return err
+		}
+
+		v, err := c.InspectAfterRetry(ctx, id)
+		if err != nil {
+			return err
+		}
+		if v.State != taskqueue.Parked {
+			return ErrChanged
+		}
+	}
 }
 
 // requireHandler returns ErrParked if no node handles the event of a run.
