@@ -73,7 +73,11 @@ func (n *Node) serveChild(ctx context.Context, p durable.Parent, spec *durable.R
 		return nil, fault.CleanPermanent(err)
 	}
 	if undo {
-		return nil, n.durableRuns.UndoRun(ctx, p, kind, spec.ID, spec.Input)
+		v, err := n.durableRuns.UndoRun(ctx, p, kind, spec.ID, spec.Input)
+		if err != nil {
+			return nil, err
+		}
+		return runs.KeptByChild(n.host, wire.DoKey(spec.ID), &v)
 	}
 
 	// A durable parent was accepted already. A hub's event has no caller who could react to a refusal.

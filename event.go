@@ -175,7 +175,7 @@ func (e *Event[In, Out]) Serve(ctx context.Context, c *Command) ([]byte, error) 
 
 	switch {
 	case undo:
-		return nil, n.runs.Unwind(ctx, key)
+		return n.runs.Unwind(ctx, key, input)
 	case err != nil:
 		return nil, err
 	case existing != nil: // raised again under the same ID

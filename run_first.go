@@ -24,6 +24,9 @@ func (r *Run) SleepUntil(ctx context.Context, t time.Time) error { return r.inne
 // A branch may run steps, sleep and wait for signals, and must pass its own context to these calls. It ends with the
 // last of them, even if that fails. A branch that makes no such call and returns nil makes First fail with [ErrInvalid].
 //
+// In a durable run, the time that a branch spends between its calls decides nothing: its rivals wait for its next call.
+// After 10 s the run is parked, so keep slow work in steps.
+//
 // A losing branch is cancelled like a run: its running plan is undone if it has Rollback, and what it had
 // finished stays done. It takes no signal once another branch has ended. Use only the results of the winner.
 //

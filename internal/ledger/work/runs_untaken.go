@@ -33,7 +33,7 @@ func (x *Executor) countMarkedRuns() {
 	}
 }
 
-// isMarked reports whether a run has ended with signals that nobody has acknowledged.
+// isMarked reports whether a run has ended with signals that no operator has acknowledged.
 func (x *Executor) isMarked(t *task) bool {
 	if x.markedRuns == 0 {
 		return false

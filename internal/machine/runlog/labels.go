@@ -28,7 +28,7 @@ const (
 const ScheduleLabel = "schedule"
 
 // A run has the label UntakenLabel, with the value UntakenValue, while it has ended with signals that it has not taken
-// and that nobody has acknowledged.
+// and that no operator has acknowledged.
 const (
 	UntakenLabel = "distgear:signals"
 	UntakenValue = "untaken"

@@ -86,6 +86,8 @@ func (e *outcomeEntry) outcome() durable.CommandOutcome {
 	if e.running() {
 		o.Report = fault.WithFlags(wire.Report{Over: true}, fault.Left)
 		o.Report = wire.WithProgress(o.Report, wire.Progress{Value: e.ctx.Progress.Latest().Value})
+	} else {
+		o.Ended = e.arrived.Add(e.took)
 	}
 	return o
 }

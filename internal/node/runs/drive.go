@@ -122,7 +122,7 @@ func (a *attempt) Report(r wire.Report) {
 		return
 	}
 
-	if !d.claimOutcome(a, r) && !d.fetchResult(a, &r) {
+	if !d.holdReport(a, r) && !d.claimOutcome(a, r) && !d.fetchResult(a, &r) {
 		d.handleReport(a, &r)
 	}
 	d.exit()
@@ -670,6 +670,11 @@ func (t *stepState) combinedOutcome(o plan.Outcome) plan.Outcome {
 // Cancelled implements runner.Hook: it cancels the plan (S11).
 func (d *drive) Cancelled() {
 	if d.enter() {
+		if d.holdDeadline() {
+			d.exit()
+			return
+		}
+
 		was := d.machine.Cancelled()
 		if d.effects = d.machine.Cancel(d.effects); d.durable != nil && d.machine.Cancelled() != was {
 			d.durable.timeout = errors.Is(d.durable.ctxErr(), context.DeadlineExceeded)

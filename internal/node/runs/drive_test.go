@@ -56,7 +56,7 @@ func TestNestedPlanIsKept(t *testing.T) {
 	})
 	keys := keysOf("parent/1/plan/do")
 	r := six(t, h, "parent/1/plan/do", &keys, Invocation{Event: "plan", Key: "parent/1/plan/do", Nested: true, Attempt: 1})
-	if err := r.Unwind(t.Context()); err != nil {
+	if _, err := r.Unwind(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if len(undone) != 6 || undone[0] != string(r.ID())+"/1/step-6/undo" {

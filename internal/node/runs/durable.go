@@ -553,15 +553,15 @@ func (r *Run) unwindAll() {
 	defer r.mu.Unlock()
 	ds, plans := r.durable, r.plansInOrder()
 	for i := len(plans) - 1; i >= 0 && ds.stopErr == nil; i-- {
-		if d := plans[i].drive; d.plan.Rollback && !r.unwindPlan(d, false) {
-			return
+		if d := plans[i].drive; d.plan.Rollback {
+			r.unwindPlan(d, false) // as within a plan, an undo that is skipped does not hold up the others
 		}
 	}
 }
 
-// unwindPlan undoes a plan that has ended and reports whether all of it is undone. For wholeRun see
-// journal.Record. unwindPlan is called with mu held, and unlocks it while it waits.
-func (r *Run) unwindPlan(d *drive, wholeRun bool) bool {
+// unwindPlan undoes a plan that has ended. For wholeRun see journal.Record. unwindPlan is called with mu held, and unlocks
+// it while it waits.
+func (r *Run) unwindPlan(d *drive, wholeRun bool) {
 	ds := r.durable
 	d.now, d.unwound = time.Now(), true
 	if was := d.machine.Phase(); was == plan.Settled {
@@ -573,7 +573,6 @@ func (r *Run) unwindPlan(d *drive, wholeRun bool) bool {
 	}
 
 	r.awaitSettled(d)
-	return d.machine.RolledBack()
 }
 
 // forgetOutcomes notifies the nodes that ran the run's attempts that they can forget the outcomes: with all,

@@ -30,6 +30,7 @@ type durablePlan struct {
 	replaying bool
 	timeout   bool         // the plan was cancelled because of a deadline
 	deadline  time.Time    // of the plan's context; zero if it has none but the run's
+	missed    time.Time    // a deadline that had passed when this node resumed the plan; zero: none
 	ctxErr    func() error // returns why the plan's context has ended
 	began     time.Time    // when this node started or resumed the plan
 
@@ -56,9 +57,12 @@ type durableAttempt struct {
 	shown   record.Attempt
 	claimed bool // the ledger was asked for its outcome
 
-	// Of an earlier owner's attempt in a call of First: see resumeAttempt.
+	// See overdue_steps.go. The times are by the hub's clock.
 	asksForEnd bool
-	endedAt    time.Time // zero: it had not ended, or that is not known
+	endedAt    time.Time // zero: it has not ended, or that is not known yet
+	ranUntil   time.Time // it had not ended before
+	reportedAt time.Time // when its first report arrived, if that was held back
+	busySince  time.Time // see hasTurn
 
 	// Of a child.
 	child    uint64 // the number of the run whose end it waits for; 0: it is not known yet
@@ -258,10 +262,10 @@ func (d *drive) continueAfterReplay() {
 		switch a := d.durable.attempts[i].attempt; {
 		case a.report == reportFinal || a.madeHere:
 		case d.isChild(d.plan.Steps[a.step]): // sending it again finds the same run
-			d.resumeAttempt(opSend, a)
+			d.deferOp(opSend, a)
 		default:
 			a.attached = true
-			d.resumeAttempt(opAttach, a)
+			d.deferOp(opAttach, a)
 		}
 	}
 	d.applyEffects()
@@ -368,10 +372,7 @@ func (d *drive) send(a *attempt) {
 // the attempt's node stays absent for attachGrace, its session is over and the outcome is unknown.
 func (d *drive) attach(a *attempt) {
 	s, t := d.plan.Steps[a.step], &d.steps[a.step]
-	here := false
-	for _, at := range d.host.LiveNodes() {
-		here = here || at.Life == a.at.Life
-	}
+	here := d.host.isLive(a.at)
 	if !here && d.now.Sub(d.durable.began) >= attachGrace {
 		if unknown := (wire.Report{Over: true}); !d.claimOutcome(a, unknown) {
 			d.handleDurableReport(a, &unknown)

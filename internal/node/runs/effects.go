@@ -10,16 +10,20 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/internal/node/runs/plan"
+	"github.com/distgear/distgear/record"
 )
 
 // A step stands if it has an undo, may have had an effect, and was not undone. A run does not fail with such a step
-// unless somebody has chosen that:
+// unless one of these has chosen that:
 //
 //   - The program, by the event's KeepEffects, by a later pivot, or by ending the round.
 //   - An operator, by a signal to the parked run.
 //   - The run's parent, whose plan undoes its failed steps.
 //
-// Any other durable run is parked. A run that is not durable cannot wait for anybody, so it only reports the steps.
+// Any other durable run is parked. A run that is not durable cannot wait for an operator, so it only reports the steps.
+//
+// A child may keep effects although its parent undoes it. The result of that undo then says which, and the parent's step
+// counts as one whose undo was skipped. So no ancestor counts as rolled back.
 
 // RolledBackNote ends the error of a plan that has undone itself.
 const RolledBackNote = " (rolled back)"
@@ -35,18 +39,22 @@ type standingStep struct {
 }
 
 // standingSteps returns the steps of some plans that stand. It is called with mu held.
-func standingSteps(plans []runPlan) (standing []standingStep) {
+func standingSteps(plans []runPlan) []standingStep {
+	return stepsWithUndo(plans, plan.Running, plan.Done, plan.FailedDirty, plan.Lost, plan.Undoing, plan.Stuck)
+}
+
+// skippedSteps returns the steps whose undo an operator has skipped, or whose child has kept effects. It is called with mu held.
+func skippedSteps(plans []runPlan) []standingStep { return stepsWithUndo(plans, plan.UndoSkipped) }
+
+func stepsWithUndo(plans []runPlan, states ...plan.State) (steps []standingStep) {
 	for _, x := range plans {
 		for i, s := range x.plan.Steps {
-			switch state := x.drive.machine.State(i); state {
-			case plan.Running, plan.Done, plan.FailedDirty, plan.Lost, plan.Undoing, plan.Stuck:
-				if s.Undo {
-					standing = append(standing, standingStep{s, x.drive, state == plan.Done})
-				}
+			if state := x.drive.machine.State(i); s.Undo && slices.Contains(states, state) {
+				steps = append(steps, standingStep{s, x.drive, state == plan.Done})
 			}
 		}
 	}
-	return standing
+	return steps
 }
 
 // plansAfterPivot returns the plans that a rollback of the run would reach. It is called with mu held.
@@ -78,7 +86,7 @@ func (r *Run) KeepEffectsOnFailure() {
 	r.keepsEffects = true
 }
 
-// parkIfEffectsStand parks a durable run that fails with steps that nobody has chosen to keep.
+// parkIfEffectsStand parks a durable run that fails with steps that neither its program nor an operator has chosen to keep.
 func (r *Run) parkIfEffectsStand(e *runEnd) {
 	ds := r.durable
 	r.mu.Lock()
@@ -175,6 +183,10 @@ func readRun(h *Host, id string) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+	return runFromView(id, &v)
+}
+
+func runFromView(id string, v *runlog.View) (*Run, error) {
 	units, err := runlog.Units(v.Journal)
 	if err != nil {
 		return nil, err
@@ -184,7 +196,7 @@ func readRun(h *Host, id string) (*Run, error) {
 		return nil, err
 	}
 
-	r := &Run{host: readerHost(""), durable: &durableState{past: past}}
+	r := &Run{id: record.RunID(id), event: v.Kind, host: readerHost(""), durable: &durableState{past: past}}
 	plans := make([]*Plan, len(past.Plans))
 	for i, x := range past.Plans {
 		plans[i] = PlanFromJournal(x)
@@ -209,19 +221,45 @@ func (g *Registry) nestedHasUndo(key string) bool {
 	return slices.ContainsFunc(standing, func(s standingStep) bool { return s.hasWorkToUndo(s.drive.host) })
 }
 
-// checkNothingStands returns an error if a nested run that its parent has undone has steps left in plans without Rollback.
-// The parent would otherwise count as rolled back.
-func (r *Run) checkNothingStands() error {
+// keptAfterUndo returns the result of the undo of a run by its parent: nil, or a text that names the effects which remain.
+// It returns an error if steps stand in plans without Rollback, unless that is chosen. h is a node of the run's cluster.
+func (r *Run) keptAfterUndo(h *Host, chosen bool) ([]byte, error) {
 	r.mu.Lock()
-	standing, keeps := standingSteps(r.plans), r.keepsEffects
+	standing, skipped := standingSteps(r.plans), skippedSteps(r.plans)
 	r.mu.Unlock()
 
-	standing = slices.DeleteFunc(standing, func(s standingStep) bool { return keeps || !s.hasWorkToUndo(s.drive.host) })
-	if len(standing) == 0 {
-		return nil
+	standing = slices.DeleteFunc(standing, func(s standingStep) bool {
+		if r.durable != nil { // it was rebuilt from its journal
+			return !s.hasWorkToUndo(h)
+		}
+		return !s.hasWorkToUndo(s.drive.host)
+	})
+	switch {
+	case len(standing) > 0 && !chosen:
+		hint := ""
+		if r.durable == nil {
+			hint = ", or `KeepEffects: true` to the event " + r.event
+		}
+		return nil, fault.CleanPermanent(fmt.Errorf("run %s has not undone its steps %s: add `Rollback: true` to their plans%s", r.id, nameSteps(standing), hint))
+	case len(standing)+len(skipped) > 0:
+		return fmt.Appendf(nil, "run %s has kept the effects of its steps %s", r.id, nameSteps(append(skipped, standing...))), nil
 	}
-	return fault.CleanPermanent(fmt.Errorf("run %s has not undone its steps %s: add `Rollback: true` to their plans, or `KeepEffects: true` to the event %s",
-		r.id, nameSteps(standing), r.event))
+	return nil, nil
+}
+
+// KeptByChild is keptAfterUndo for a durable child, of which v is a view after its undo.
+func KeptByChild(h *Host, id string, v *runlog.View) ([]byte, error) {
+	child, err := runFromView(id, v)
+	if err != nil {
+		return nil, err
+	}
+
+	// A child that has failed would be parked, had its effects not been chosen.
+	kept, err := child.keptAfterUndo(h, child.end == nil || child.end.err != nil)
+	if kept == nil && err == nil && v.Round > 0 {
+		kept = fmt.Appendf(nil, "run %s has kept the effects of its earlier rounds", id)
+	}
+	return kept, err
 }
 
 // describeEffects makes the error of a failed run say what remains of the run. It is called with mu held.
@@ -233,20 +271,21 @@ func (r *Run) describeEffects(e *runEnd) {
 	}
 
 	text, standing := scopeRollback(e.err.Error()), standingSteps(r.plansInOrder())
-	if len(standing) > 0 {
-		text += " (not undone by " + r.event + ": " + nameSteps(standing) + ")"
+	left := append(skippedSteps(r.plansInOrder()), standing...)
+	if len(left) > 0 {
+		text += " (not undone by " + r.event + ": " + nameSteps(left) + ")"
 	}
 	if text != e.err.Error() {
 		e.err = &describedError{e.err, text}
 	}
-	if len(standing) == 0 || r.keepsEffects {
+	if len(left) == 0 {
 		return
 	}
 
 	// After a clean failure, a parent would undo nothing and a caller would try again.
 	e.err = fault.Dirty(e.err)
 	e.outcome = fault.Report(e.err).Outcome
-	if r.durable == nil && !r.nested && len(standingSteps(r.plansAfterPivot())) > 0 {
+	if r.durable == nil && !r.nested && !r.keepsEffects && len(standingSteps(r.plansAfterPivot())) > 0 {
 		r.host.Log.Error("a run has failed, and its steps stay done: add `Durable: true, Rollback: true` to its event, or `KeepEffects: true`",
 			"event", r.event, "run", r.id, "steps", nameSteps(standing))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/limits"
 	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
 
@@ -101,7 +102,7 @@ type Host struct {
 	Names *nodeapi.Names
 
 	// ClaimOutcome is durable.Client.ClaimOutcome. It may be nil.
-	ClaimOutcome func(a runlog.Attempt, then func(deposited *wire.Report, complete bool))
+	ClaimOutcome func(a runlog.Attempt, then func(deposited *durable.CommandOutcome, complete bool))
 
 	// Clock returns the cluster's time.
 	Clock func() time.Time

@@ -82,28 +82,23 @@ func (g *Registry) auditNested(ctx context.Context, find FindFunc) {
 	g.auditing, g.audited = false, time.Now()
 }
 
-// Unwind rolls a finished nested run back, its last plan first (S16). key is the key of the undo
-// command.
-func (g *Registry) Unwind(ctx context.Context, key string) error {
+// Unwind rolls a finished nested run back, its last plan first (S16). key and input are those of the undo command. The
+// registry keeps the run until its parent releases it, so that a repeated undo gets the same result.
+func (g *Registry) Unwind(ctx context.Context, key string, input []byte) (kept []byte, err error) {
 	key = wire.DoKey(key)
 	g.mu.Lock()
-	r, gone := g.nested[key], g.evictedNested
+	r, evicted := g.nested[key], g.evictedNested
 	g.mu.Unlock()
-	if r == nil {
-		if gone {
-			return fmt.Errorf("%w: run %s is not remembered any more", fault.ErrNoRun, key)
-		}
-		return nil // it never began here, or failed and was rolled back: nothing to undo
+	if r != nil {
+		return r.Unwind(ctx)
 	}
 
-	if err := r.Unwind(ctx); err != nil {
-		return err
+	// The end of the parent has released the run, and the parent was retried or forked since.
+	if u, err := wire.ParseUndo(input); evicted || err == nil && u.Outcome == wire.OK {
+		return nil, fault.CleanPermanent(fmt.Errorf(
+			"%w: run %s is not remembered any more: undo its steps by hand, and add `Durable: true` to its event", fault.ErrNoRun, key))
 	}
-
-	g.mu.Lock()
-	delete(g.nested, key)
-	g.mu.Unlock()
-	return nil
+	return nil, nil // it never began here, or failed and was rolled back: nothing to undo
 }
 
 // serveRelease forgets a nested run, and releases what is nested in it.

@@ -83,7 +83,7 @@ type outcomeEntry struct {
 	ended   time.Time
 	took    time.Duration   // from its arrival to its report
 	ctx     *runner.Context // nil once the attempt has ended and rep is set
-	done    chan struct{}   // closed when the attempt ends; nil if nobody waits
+	done    chan struct{}   // closed when the attempt ends; nil until a caller waits
 	rep     wire.Report
 	size    int
 }
@@ -107,6 +107,7 @@ func (t *OutcomeTable) ServeOnce(ctx *runner.Context, c *wire.Command, now time.
 			if !returned { // the handler ended this goroutine
 				gone := fault.Report(fault.Recovered(recover(), debug.Stack()))
 				gone = wire.WithProgress(gone, wire.Progress{Value: ctx.Progress.Finish().Value})
+				e.took = time.Since(began)
 				t.storeOutcome(e, &gone, now)
 			}
 		}()

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
@@ -16,15 +15,15 @@ import (
 //
 //   - A wait takes only the signals that the ledger has accepted before its end.
 //   - A wait gives up only after the ledger has delivered all signals that it has accepted until then.
-//   - In a call of First, a timer, a signal or the result of an earlier owner's step is held back until each rival
-//     waits for something later.
+//   - In a call of First, a timer, a signal or the result of a step is held back until each rival waits for
+//     something later. A rival that is between two calls may be about to wait for something earlier.
 
-// What is held back looks at its rivals every rivalsInterval. A rival may block outside the run for ever, so it gets only
-// rivalsGrace to reach its next call, or doubtfulGrace if something has happened that it may have been waiting for.
 const (
+	// rivalsInterval is how often a timer, a signal or a result that is held back looks at its rivals.
 	rivalsInterval = time.Millisecond
-	rivalsGrace    = 500 * time.Millisecond
-	doubtfulGrace  = 10 * time.Second
+
+	// rivalsPatience is how long a rival may stay outside the run before the run is parked. It may never make another call.
+	rivalsPatience = 10 * time.Second
 )
 
 // A rivalry says how the rivals of a branch stand to a time. A higher value overrides a lower one.
@@ -36,25 +35,25 @@ const (
 	rivalIsEarlier                // one waits for something that has happened before the time, or may have
 )
 
-// rivalsAt compares the rivals of a branch, which may be nil, with a time.
-func (ds *durableState) rivalsAt(in *branch, at time.Time) (worst rivalry) {
+// rivalsAt compares the rivals of a branch, which may be nil, with a time. For asksAll, see mayHaveResultBefore.
+func (ds *durableState) rivalsAt(in *branch, at time.Time, asksAll bool) (worst rivalry) {
 	for b := in; b != nil; b = b.parent {
 		for _, rival := range b.siblings {
-			if rival != b && !rival.hadLost {
-				worst = max(worst, ds.branchAt(rival, at))
+			if rival != b && !rival.hadLost && rival.returned == 0 {
+				worst = max(worst, ds.branchAt(rival, at, asksAll))
 			}
 		}
 	}
 	return worst
 }
 
-func (ds *durableState) branchAt(b *branch, at time.Time) rivalry {
+func (ds *durableState) branchAt(b *branch, at time.Time, asksAll bool) rivalry {
 	waiting := 0
 	for _, w := range ds.waiters {
 		if !b.contains(w.branch) {
 			continue
 		}
-		if end := w.raceTime(); !end.IsZero() && end.Before(at) {
+		if end := w.raceTime(); !end.IsZero() && end.Before(at) || ds.hasSignalBefore(w, at) {
 			return rivalIsEarlier
 		}
 		waiting++
@@ -62,7 +61,7 @@ func (ds *durableState) branchAt(b *branch, at time.Time) rivalry {
 
 	for _, x := range ds.run.plans {
 		if d := x.drive; d != nil && !d.settledOnce && b.contains(d.durable.branch) {
-			if d.mayHaveResultBefore(at) {
+			if d.mayHaveResultBefore(at, asksAll) {
 				return rivalIsEarlier
 			}
 			waiting++
@@ -73,6 +72,21 @@ func (ds *durableState) branchAt(b *branch, at time.Time) rivalry {
 		return rivalIsBusy
 	}
 	return rivalsAreLater
+}
+
+// hasSignalBefore reports whether a wait is about to take a signal that has arrived before a time.
+func (ds *durableState) hasSignalBefore(w *waiter, at time.Time) bool {
+	return slices.ContainsFunc(ds.Signals, func(s journal.Signal) bool {
+		return s.At != 0 && time.UnixMilli(s.At).Before(at) && w.wants(&s)
+	})
+}
+
+// hasBusyBranch reports whether a branch of First is between two calls while a rival waits. A suspended run would
+// never make the next one.
+func (ds *durableState) hasBusyBranch() bool {
+	hasBusyRival := func(in *branch) bool { return ds.rivalsAt(in, time.Time{}, false) == rivalIsBusy }
+	return slices.ContainsFunc(ds.waiters, func(w *waiter) bool { return hasBusyRival(w.branch) }) ||
+		slices.ContainsFunc(ds.run.plans, func(x runPlan) bool { return !x.drive.settledOnce && hasBusyRival(x.drive.durable.branch) })
 }
 
 // raceTime is end for a comparison with rivals. A SleepUntil that begins after its time still counts from that time.
@@ -86,11 +100,10 @@ func (w *waiter) raceTime() time.Time {
 // awaitRivals delays the end of a wait whose time is over, until nothing else can have come first. It returns the error of
 // ctx if that ends meanwhile. It locks the run itself.
 func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
-	began := time.Now()
 	for {
 		ds.run.mu.Lock()
 		ds.lastActive = time.Now() // a suspension would begin the wait again
-		mayEnd := ds.mayEndWait(w, time.Since(began))
+		mayEnd := ds.mayEndWait(w)
 		needsSignals := mayEnd && ds.mayLackSignals(w)
 		ds.run.mu.Unlock()
 
@@ -112,32 +125,14 @@ func (ds *durableState) awaitRivals(ctx context.Context, w *waiter) error {
 	}
 }
 
-// mayEndWait reports whether the rivals of a wait let it end, after it has waited so long for them. It parks the run if
-// it cannot tell which came first.
-func (ds *durableState) mayEndWait(w *waiter, waited time.Duration) bool {
+// mayEndWait reports whether the rivals of a wait let it end.
+func (ds *durableState) mayEndWait(w *waiter) bool {
 	if w.branch == nil || ds.stopErr != nil || w.branch.hasLost() {
 		return true
 	}
 
 	ds.offerSignals()
-	end := w.raceTime()
-	if rivals := ds.rivalsAt(w.branch, end); rivals != rivalIsBusy {
-		return rivals == rivalsAreLater
-	}
-
-	// A rival that is busy now would have been ready in time, had the run had an owner.
-	wasUnowned := ds.run.host.Clock().Sub(w.end()) > time.Since(time.Unix(0, ds.leasedAt))
-	isEarlier := func(s journal.Signal) bool { return runlog.IsUserSignal(s.Name) && !s.ArrivedAfter(end) }
-	if !wasUnowned || !ds.replay.running && !slices.ContainsFunc(ds.Signals, isEarlier) {
-		return waited >= rivalsGrace
-	}
-
-	if waited >= doubtfulGrace {
-		_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fmt.Sprintf(
-			"a timer of Run.First in run %s is over, but another branch may have ended first, and has made no call for %v: keep slow work in steps, and adopt the run",
-			ds.run.id, doubtfulGrace)})
-	}
-	return ds.stopErr != nil
+	return ds.hasTurn(w.branch, w.raceTime(), true, &w.busySince)
 }
 
 // mayLackSignals reports whether a signal that would decide a wait may be on its way from the ledger.
@@ -202,19 +197,17 @@ func (w *waiter) isInTime(s *journal.Signal) bool {
 	return !(s.AfterCancel && w.isCancelled) && (w.cutoff.IsZero() || !s.ArrivedAfter(w.cutoff))
 }
 
+// wants reports whether a wait takes a signal once that has its turn.
+func (w *waiter) wants(s *journal.Signal) bool {
+	return slices.Contains(w.names, s.Name) && w.isInTime(s) && w.branch.mayTakeSignal()
+}
+
 // mayTake reports whether a blocked wait may take a signal now. If the signal is only held back, it is offered again soon.
 func (ds *durableState) mayTake(w *waiter, s *journal.Signal) bool {
-	if !slices.Contains(w.names, s.Name) || !w.isInTime(s) || !w.branch.mayTakeSignal() {
+	if !w.wants(s) {
 		return false
 	}
-	if w.branch == nil || s.At == 0 {
-		return true
-	}
-
-	if w.heldSince.IsZero() {
-		w.heldSince = time.Now()
-	}
-	if ds.isFirst(w.branch, time.UnixMilli(s.At), w.heldSince) {
+	if w.branch == nil || s.At == 0 || ds.hasTurn(w.branch, time.UnixMilli(s.At), true, &w.busySince) {
 		return true
 	}
 
@@ -231,14 +224,38 @@ func (ds *durableState) mayTake(w *waiter, s *journal.Signal) bool {
 	return false
 }
 
-// isFirst reports whether a branch may act on what has happened at a time, and was held back since another.
-func (ds *durableState) isFirst(in *branch, at, heldSince time.Time) bool {
-	switch ds.rivalsAt(in, at) {
-	case rivalsAreLater:
+// hasTurn reports whether a branch may act on what has happened at a time. It keeps in busySince how long only a busy
+// rival has prevented that, and parks the run after rivalsPatience. If the run is adopted, the rival loses instead.
+func (ds *durableState) hasTurn(in *branch, at time.Time, asksAll bool, busySince *time.Time) bool {
+	rivals := ds.rivalsAt(in, at, asksAll)
+	switch {
+	case rivals == rivalsAreLater:
 		return true
-	case rivalIsBusy: // a replay has yet to reach the rival's recorded timer
-		return !ds.replay.running && time.Since(heldSince) >= rivalsGrace
-	default:
+	case rivals == rivalIsEarlier:
+		*busySince = time.Time{}
 		return false
+	case busySince.IsZero(), ds.busy > 0, ds.hasUnstored(): // the rival may be waiting for the replay or the ledger
+		*busySince = time.Now()
+		return false
+	case time.Since(*busySince) < rivalsPatience:
+		return false
+	case ds.Adopt:
+		return true
 	}
+
+	*busySince = time.Time{}
+	go ds.parkForBusyRival() // the caller may be ranging over the waiters
+	return false
+}
+
+// parkForBusyRival locks the run itself.
+func (ds *durableState) parkForBusyRival() {
+	ds.run.mu.Lock()
+	if !ds.released {
+		_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fmt.Sprintf(
+			"a branch of Run.First in run %s has made no call for %v, and may have come before a rival that is ready: "+
+				"keep slow work in steps, and adopt the run to let the rival continue", ds.run.id, rivalsPatience)})
+	}
+	ds.run.mu.Unlock()
+	_ = ds.cancelIfStopped()
 }

@@ -145,12 +145,18 @@ func (r *Run) state() record.RunState {
 		return record.OK
 	case r.cancelled:
 		return record.Cancelled
-	case unwound && r.fullyRolledBack():
+	case unwound && r.fullyRolledBack() && !r.hasWorkOutsidePlans():
 		return record.RolledBack
 	case ok:
 		return record.OK
 	}
 	return record.Failed
+}
+
+// hasWorkOutsidePlans reports whether an ended run whose plans are all undone has left effects, as of an earlier round. A
+// reader of the journal can tell that only by the outcome. That of a nested run dates from before its parent undid it.
+func (r *Run) hasWorkOutsidePlans() bool {
+	return r.durable != nil && (r.durable.HasContinued() || r.end.outcome == wire.Dirty && !r.nested)
 }
 
 // fillStepRecord adds the drive's state of step i to rec, which has its attempts.

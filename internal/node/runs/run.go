@@ -2,7 +2,6 @@ package runs
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -137,6 +136,8 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 		d.start()
 	} else if f := r.beginDurablePlan(ctx, d, past, in); f != nil {
 		return f
+	} else if past != nil {
+		d.noteMissedDeadline(ctx)
 	}
 	r.mu.Unlock()
 
@@ -250,14 +251,15 @@ func (r *Run) wakeAll() {
 	}
 }
 
-// Unwind waits until a nested run has ended and rolls its plans back, the last one first.
-func (r *Run) Unwind(ctx context.Context) error {
+// Unwind waits until a nested run has ended and rolls its plans back, the last one first. For its result, see
+// keptAfterUndo.
+func (r *Run) Unwind(ctx context.Context) (kept []byte, err error) {
 	if _, err := r.Wait(ctx); err != nil && ctx.Err() != nil {
-		return err
+		return nil, err
 	}
 
 	r.mu.Lock()
-	plans := r.plans
+	plans, keepsEffects := r.plans, r.keepsEffects
 	r.mu.Unlock()
 	for i := len(plans) - 1; i >= 0; i-- {
 		d := plans[i].drive // a nested run does not recycle its drives
@@ -267,7 +269,7 @@ func (r *Run) Unwind(ctx context.Context) error {
 
 		done := make(chan struct{})
 		if !d.enter() {
-			return fault.ErrLeft
+			return nil, fault.ErrLeft
 		}
 		d.settleWaiters = append(d.settleWaiters, done)
 		d.effects, d.unwound = d.machine.Unwind(d.effects), true
@@ -276,17 +278,10 @@ func (r *Run) Unwind(ctx context.Context) error {
 		select {
 		case <-done:
 		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-
-		r.mu.Lock()
-		ok := d.machine.RolledBack()
-		r.mu.Unlock()
-		if !ok {
-			return fmt.Errorf("plan %s of run %s is not all undone", d.plan.Name, r.id)
+			return nil, context.Cause(ctx)
 		}
 	}
-	return r.checkNothingStands()
+	return r.keptAfterUndo(r.host, keepsEffects)
 }
 
 // CommandKey returns the key of the command that began the run.

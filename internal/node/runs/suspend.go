@@ -88,6 +88,11 @@ func (ds *durableState) suspendIfIdle(contextEnded bool) {
 		return
 	}
 
+	if ds.run.hasBranches && ds.hasBusyBranch() {
+		ds.suspendTimer = time.AfterFunc(delay, ds.suspend)
+		return
+	}
+
 	release := &journal.Release{Reason: journal.Suspended}
 	if !ds.collectWaits(release) {
 		return

@@ -138,6 +138,12 @@ func (d *drive) handleUndoReport(i int, a *attempt, r *wire.Report) {
 	if r.Outcome == wire.OK {
 		t.stopWaiting()
 		t.latest, d.plan.Steps[i].Finished = nil, d.now.UnixNano()
+		if d.plan.Steps[i].Event && len(r.Payload) > 0 { // the child has kept effects: see keptAfterUndo
+			t.undoError = string(r.Payload)
+			d.effects = d.machine.UndoReport(i, false, d.effects)
+			d.effects, _ = d.machine.Resolve(i, plan.SkipUndo, d.effects) // the step is stuck, so this cannot fail
+			return
+		}
 		if stuck { // the undo succeeded after all
 			fx, _ := d.machine.Resolve(i, plan.RetryUndo, nil)
 			if len(fx) == 0 {

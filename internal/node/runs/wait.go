@@ -35,7 +35,7 @@ type waiter struct {
 	wanted      time.Time // of a SleepUntil that has begun after its time
 	cutoff      time.Time // signals that arrive later are not for this wait; zero: none
 	isCancelled bool      // its context was cancelled before the call
-	heldSince   time.Time // when it first had a signal that it could not take yet
+	busySince   time.Time // see hasTurn
 }
 
 // Sleep waits for d, counted from when the run first reached this call. It returns

@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/plan"
 )
 
@@ -135,10 +136,10 @@ func (d *drive) claimOutcome(a *attempt, unknown wire.Report) bool {
 	}
 
 	unwinds := d.run.durable.Unwind // the run has ended once, and the ledger has dropped its deposits then
-	d.host.ClaimOutcome(runlog.Attempt{Run: id, Key: key[len(id):], Number: a.number, Life: uint64(a.at.Life)}, func(deposited *wire.Report, complete bool) {
+	d.host.ClaimOutcome(runlog.Attempt{Run: id, Key: key[len(id):], Number: a.number, Life: uint64(a.at.Life)}, func(deposited *durable.CommandOutcome, complete bool) {
 		switch {
 		case deposited != nil:
-			a.Report(*deposited)
+			a.Report(deposited.Report)
 		case !unwinds && (complete || hasFlag(&unknown, fault.Deposited)):
 			a.Report(fault.NeverRan(fmt.Errorf("%w: the command has never reached %s", fault.ErrNoNode, a.at.Node), fault.Refused))
 		default:

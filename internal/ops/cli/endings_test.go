@@ -31,8 +31,17 @@ func TestEndings(t *testing.T) {
 		return "", errors.New("out of stock")
 	}}
 
+	keeper := &distgear.Event[string, string]{Name: "keeper", Durable: true, KeepEffects: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		var p distgear.Plan
+		charge.Step(&p, distgear.Any(), in)
+		return "", errors.Join(r.Do(ctx, &p), errors.New("out of stock"))
+	}}
+	parent := &distgear.Event[string, string]{Name: "parent", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		return keeper.Run(ctx, r, distgear.Any(), in)
+	}}
+
 	n := testcluster.New(t, geartest.Nodes{}).Here()
-	must.OK(t, n.Handle(charge, order))
+	must.OK(t, n.Handle(charge, order, keeper, parent))
 	s, err := gateway.Listen(n, "127.0.0.1:0", gateway.Config{})
 	must.OK(t, err)
 	served := make(chan error, 1)
@@ -74,4 +83,10 @@ func TestEndings(t *testing.T) {
 	run(command.NeverRan, "no untaken signal", "runs", "acknowledge", "o1")
 	run(command.OK, "1 done", "runs", "acknowledge", "o2", "--reason", "refunded")
 	run(command.OK, "1 failed, 1 rolled back", "doctor")
+
+	must.Raise(t, n, parent, "", distgear.ID("p1"))
+	becomes("p1", record.Failed)
+	run(command.OK, "has kept the effects of its steps 1/charge", "runs", "show", "p1")
+	run(command.OK, "not undone by parent: 1/keeper", "runs", "show", "p1")
+	run(command.OK, "p1 ", "runs", "list", "--state", "failed")
 }

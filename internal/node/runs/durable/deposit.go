@@ -1,9 +1,12 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -19,6 +22,7 @@ type CommandOutcome struct {
 	Key    string // begins with Run
 	Number uint32 // of the attempt
 	Report wire.Report
+	Ended  time.Time // by the hub's clock; zero if the command is still running, or if a node of 0.5.0 has deposited it
 }
 
 // maxDepositBytes is the size of a part of an outcome, and about that of an operation with deposits.
@@ -40,7 +44,10 @@ func (c *Client) Deposit(ctx context.Context, outcomes []CommandOutcome, complet
 	for i := range outcomes {
 		o := &outcomes[i]
 		d := runlog.Deposit{Attempt: runlog.Attempt{Run: o.Run, Key: o.Key[len(o.Run):], Number: o.Number, Life: life}}
-		report := key.Seal(appendReport([]byte{byte(o.Report.Outcome)}, "", &o.Report), seal.Outcome(o.Key))
+
+		// The time takes the place of the node's name, which an owner of 0.5.0 skips.
+		ended := strconv.FormatInt(cmp.Or(o.Ended, c.cfg.Now()).UnixNano(), 10)
+		report := key.Seal(appendReport([]byte{byte(o.Report.Outcome)}, ended, &o.Report), seal.Outcome(o.Key))
 		for d.Report = range slices.Chunk(report, maxDepositBytes) {
 			if list, d.Part = runlog.AppendDeposit(list, &d), d.Part+1; len(list) < maxDepositBytes {
 				continue
@@ -62,7 +69,7 @@ func (c *Client) Deposit(ctx context.Context, outcomes []CommandOutcome, complet
 
 // ClaimOutcome asks the ledger for the outcome of an attempt, and calls then on another goroutine. deposited is nil
 // if the ledger has none. complete says that the attempt's node has deposited all that it has run.
-func (c *Client) ClaimOutcome(a runlog.Attempt, then func(deposited *wire.Report, complete bool)) {
+func (c *Client) ClaimOutcome(a runlog.Attempt, then func(deposited *CommandOutcome, complete bool)) {
 	c.Background(func(ctx context.Context) {
 		answer, err := c.request(ctx, proto.Op{A: proto.RunsClaim, Val: runlog.AppendDeposit(nil, &runlog.Deposit{Attempt: a})})
 		if err != nil || len(answer.Val) == 0 {
@@ -80,12 +87,16 @@ func (c *Client) ClaimOutcome(a runlog.Attempt, then func(deposited *wire.Report
 			return
 		}
 
-		_, report, ok := parseReport(deposited[1:])
+		ended, report, ok := parseReport(deposited[1:])
 		if report.Outcome = wire.Outcome(deposited[0]); !ok || report.Outcome > wire.NeverRan {
 			then(nil, false)
 			return
 		}
-		then(&report, false)
+		o := &CommandOutcome{Report: report}
+		if ns, err := strconv.ParseInt(ended, 10, 64); err == nil {
+			o.Ended = time.Unix(0, ns)
+		}
+		then(o, false)
 	})
 }
 

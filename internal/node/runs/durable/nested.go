@@ -2,13 +2,12 @@ package durable
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
-	"github.com/distgear/distgear/record"
 )
 
 // Outcome is how a run ended, once that is known.
@@ -113,11 +112,12 @@ func (o *Outcome) MarkError(err error) error {
 
 // UndoRun undoes a run that is a step of a plan; key and input are those of the step's undo
 // command. It cancels the run unless it has ended, and then unwinds it. Calling it again finds
-// the same state, so a parent can be suspended meanwhile.
-func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input []byte) error {
+// the same state, so a parent can be suspended meanwhile. UndoRun returns the view of the undone run, which is empty if
+// the run has never begun.
+func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input []byte) (v runlog.View, _ error) {
 	u, err := wire.ParseUndo(input)
 	if err != nil {
-		return fmt.Errorf("%w: undo of %s: %w", fault.ErrInvalid, kind, err)
+		return v, fmt.Errorf("%w: undo of %s: %w", fault.ErrInvalid, kind, err)
 	}
 
 	id, known := wire.DoKey(key), u.Outcome == wire.OK // known: the run has certainly begun
@@ -125,15 +125,15 @@ func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input 
 		err := c.Operate(ctx, id, what, "")
 		switch {
 		case errors.Is(err, fault.ErrNoRun) && !known:
-			return nil
+			return v, nil
 		case errors.Is(err, fault.ErrInvalid): // it has ended, or has nothing to undo
 		case err != nil:
-			return err
+			return v, err
 		}
 
 		w, o, err := c.watchChild(p, id, nil)
 		if err != nil {
-			return err
+			return v, err
 		}
 		select {
 		case <-o.done:
@@ -144,23 +144,19 @@ func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input 
 		}
 		c.unwatch(w)
 		if err != nil {
-			return err
+			return v, err
 		}
 	}
 
-	v, err := c.Inspect(ctx, id)
+	v, err = c.Inspect(ctx, id)
 	if err != nil {
-		return err
+		return v, err
 	}
 	if err := RequireOpen(id, &v); err != nil {
-		return c.yieldAncestors(p, id, err)
+		return v, c.yieldAncestors(p, id, err)
 	}
 	if len(v.Summary) == 0 && len(v.Journal) > 0 && v.Reason != "" {
-		return fmt.Errorf("run %s was terminated before it was undone: %s", id, v.Reason)
+		return v, fmt.Errorf("run %s was terminated before it was undone: %s", id, v.Reason)
 	}
-	var rec record.Run
-	if err := json.Unmarshal(v.Summary, &rec); len(v.Summary) > 0 && err == nil && rec.State == record.OK && len(rec.Plans) > 0 {
-		return fmt.Errorf("not all of run %s is undone", id)
-	}
-	return nil
+	return v, nil
 }

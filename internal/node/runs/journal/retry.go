@@ -309,7 +309,8 @@ type stepPast struct {
 	sent, ok, forked int // records; 0: none (record 0 is never a step's)
 
 	tried, undoSent bool
-	effects         int // attempts that may have had one
+	undoOK          bool // a child may have kept effects all the same
+	effects         int  // attempts that may have had one
 }
 
 // readSteps returns the past of a plan's steps, and the number of its next attempt.
@@ -327,6 +328,7 @@ func (t *retry) readSteps(number int) (steps []stepPast, next uint32) {
 		case r.Kind == Cancelled, r.Kind == Unwound:
 		case r.Undo:
 			steps[r.Step].undoSent = true
+			steps[r.Step].undoOK = steps[r.Step].undoOK || r.Kind == Reported && r.Report.Outcome == wire.OK
 		case r.Kind == Forked:
 			steps[r.Step].forked = at
 		case r.Kind == Sent:
@@ -364,7 +366,7 @@ func (t *retry) repeatPlan(number int) error {
 			}
 			t.emit(past.sent, t.records[past.sent].Record)
 			t.emit(past.ok, t.records[past.ok].Record)
-		case isUndone(state):
+		case isUndone(state), state == "undo skipped" && past.undoOK:
 			t.beginAnew(number, i)
 		case past.undoSent && state != "undo skipped":
 			return fmt.Errorf("it is unknown whether its step %s was undone: fork it instead", name)

@@ -1,0 +1,255 @@
+package situations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/record"
+)
+
+func keeping(e *textEvent) *textEvent     { e.KeepEffects = true; return e }
+func rollingBack(e *textEvent) *textEvent { e.Rollback = true; return e }
+func inMemory(e *textEvent) *textEvent    { e.Durable = false; return e }
+
+// inFirstRound makes a move, and continues in a second round that leaves it out.
+func inFirstRound(m move) move {
+	return func(ctx context.Context, r *distgear.Run, in string) error {
+		if r.Round() > 0 {
+			return nil
+		}
+		if err := m(ctx, r, in); err != nil {
+			return err
+		}
+		return r.Continue(in)
+	}
+}
+
+// wantListedAs checks the state of a run in its record and in the list, from which the command and HTTP take it.
+func wantListedAs(t *testing.T, n *distgear.Node, id record.RunID, want record.RunState) {
+	t.Helper()
+	wantState(t, n, id, want)
+	for run, err := range n.SearchRuns(t.Context(), record.Query{States: []record.RunState{want}}) {
+		if must.OK(t, err); run.ID == id {
+			return
+		}
+	}
+	t.Errorf("run %s is not listed as %s", id, want)
+}
+
+func TestFailedRun_IsNotRolledBackIfAChildKeepsEffects(t *testing.T) {
+	var w world
+	charge, reserve := w.action("charge"), w.action("reserve")
+	stays, undone, fails := withoutRollback(charge), running(reserve), running(soldOut)
+	clean := func(context.Context, *distgear.Run, string) error { return distgear.Clean(errGivenUp) }
+	inner, innerInMemory := keeping(sequence("inner", stays, fails)), inMemory(keeping(sequence("inner", stays)))
+
+	for name, events := range map[string][]*textEvent{
+		"KeepEffects":               {keeping(sequence("child", undone, stays, fails))},
+		"runs keep":                 {sequence("child", undone, stays, fails)},
+		"a clean error":             {keeping(sequence("child", undone, stays, clean))},
+		"an earlier round":          {sequence("child", inFirstRound(stays), undone)},
+		"not durable":               {inMemory(keeping(sequence("child", undone, stays)))},
+		"not durable, and failed":   {inMemory(keeping(sequence("child", undone, stays, clean)))},
+		"a grandchild":              {sequence("child", undone, running(inner)), inner},
+		"a grandchild in memory":    {sequence("child", undone, running(innerInMemory)), innerInMemory},
+		"two generations in memory": {inMemory(sequence("child", undone, running(innerInMemory))), innerInMemory},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w = world{}
+			handlers := []distgear.Handler{charge, reserve, soldOut}
+			parent := rollingBack(sequence("parent", running(events[0]), fails))
+			for _, e := range append(events, parent) {
+				handlers = append(handlers, e)
+			}
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, parent, "x", distgear.ID("p"))
+				if settle(); name == "runs keep" {
+					must.Equal(t, "kept runs", repairRun(t, n, record.RepairKeep, "p/1/child/do").Done, 1)
+					settle()
+				}
+
+				wantListedAs(t, n, "p", record.Failed)
+				if t.Failed() {
+					return
+				}
+				_, err := f.Wait(t.Context())
+				must.Fail(t, err, errGivenUp, "not undone by parent: 1/child")
+				wantNoClaimOfRollback(t, err)
+				if name == "an earlier round" {
+					w.want(t, "charge x", "reserve x", "undo reserve x")
+				} else {
+					w.want(t, "reserve x", "charge x", "undo reserve x")
+				}
+
+				// A retry would replace the child, and charge again.
+				must.Fail(t, n.RetryRun(t.Context(), "p"), distgear.ErrInvalid, "force the retry")
+			}, handlers...)
+		})
+	}
+}
+
+func TestFailedRun_IsNotRolledBackAfterAnEarlierRound(t *testing.T) {
+	var w world
+	charge := w.action("charge")
+	e := rollingBack(sequence("order", inFirstRound(running(charge)), running(soldOut)))
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "x")
+		_, err := f.Wait(t.Context())
+		wantNoClaimOfRollback(t, err)
+		wantListedAs(t, n, f.ID(), record.Failed)
+	}, charge, soldOut, e)
+}
+
+// The node of a nested run forgets it when its parent ends, which may be retried afterwards.
+func TestFailedRun_AForgottenNestedRunIsNotCountedAsUndone(t *testing.T) {
+	var w world
+	charge := w.action("charge")
+	nested := inMemory(sequence("nested", running(charge)))
+	parent := sequence("parent", running(nested), running(soldOut))
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		must.Raise(t, n, parent, "x", distgear.ID("p"))
+		wantParkedFor(t, n, "p")
+		repairRun(t, n, record.RepairKeep, "p")
+		settle()
+		must.OK(t, n.RetryRun(t.Context(), "p"))
+		wantParkedFor(t, n, "p")
+
+		repairRun(t, n, record.RepairRollback, "p")
+		settle()
+		wantState(t, n, "p", record.Stuck)
+		must.OK(t, n.TerminateRun(t.Context(), "p", "the test ends"))
+	}, charge, soldOut, nested, parent)
+}
+
+// Each node that joins gets to try the parked runs, and may do so at any moment of an operator's request.
+func TestRepair_OfAParkedRunWhileAHandlerJoins(t *testing.T) {
+	const latency = 100 * time.Millisecond
+	for _, action := range []record.RepairAction{record.RepairRollback, record.RepairKeep, record.RepairRetry} {
+		for joinAfter := time.Duration(0); joinAfter < 12*latency; joinAfter += 3 * latency / 2 {
+			t.Run(fmt.Sprint(action, "/", joinAfter), func(t *testing.T) {
+				testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+					var w world
+					var changed atomic.Bool
+					charge := w.action("charge")
+					order := sequence("order", func(ctx context.Context, r *distgear.Run, in string) error {
+						testkit.Elapse(5 * latency)
+						switch {
+						case action != record.RepairRetry:
+							return running(charge)(ctx, r, in)
+						case changed.Load():
+							return r.Sleep(ctx, time.Millisecond)
+						}
+						return r.Sleep(ctx, 5*time.Second)
+					}, running(soldOut))
+
+					hub := network.StartHub("hub", time.Minute, charge, soldOut, order)
+					operator := network.JoinHub(hub, "operator")
+					must.Raise(t, hub, order, "x", distgear.ID("o"))
+					time.Sleep(3 * time.Second)
+					changed.Store(true)
+					wantParkedFor(t, hub, "o")
+
+					network.Delay("operator", latency)
+					done := make(chan record.Repaired, 1)
+					go func() {
+						testkit.Elapse(latency)
+						defer close(done)
+						repair := record.Repair{Action: action, IDs: []record.RunID{"o"}, Force: action == record.RepairRetry}
+						_, _ = operator.RepairRuns(t.Context(), repair, func(r record.Repaired, _ record.RepairSummary) { done <- r })
+					}()
+					time.Sleep(joinAfter)
+					network.JoinHub(hub, "joiner", order)
+
+					if r := <-done; r.Result != record.RepairDone {
+						t.Errorf("the repair has ended as %+v", r)
+					}
+					settle()
+					must.Equal(t, "the run has ended", must.FindRun(t, hub, "o").State.Final(), true)
+				})
+			})
+		}
+	}
+}
+
+func TestFailedRun_ANestedRunIsLostWithItsNode(t *testing.T) {
+	for name, lose := range map[string]func(t *testing.T, network *testcluster.Network, hub, worker *distgear.Node, nested *textEvent){
+		"it restarts under its name": func(t *testing.T, network *testcluster.Network, hub, worker *distgear.Node, nested *textEvent) {
+			must.OK(t, worker.Leave(t.Context()))
+			network.JoinHub(hub, "worker", nested)
+		},
+		"it is cut off": func(_ *testing.T, network *testcluster.Network, hub, _ *distgear.Node, nested *textEvent) {
+			network.Cut("worker")
+			network.JoinHub(hub, "other", nested)
+		},
+		"the event has become durable": func(t *testing.T, network *testcluster.Network, hub, worker *distgear.Node, nested *textEvent) {
+			must.OK(t, worker.Leave(t.Context()))
+			changed := *nested
+			changed.Durable = true
+			network.JoinHub(hub, "other", &changed)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				var w world
+				charge := w.action("charge")
+				nested := inMemory(sequence("nested", running(charge)))
+				parent := rollingBack(sequence("parent", running(nested), sleepingADay))
+
+				hub := network.StartHub("hub", 10*time.Second, charge, parent)
+				worker := network.JoinHub(hub, "worker", nested)
+				settle()
+				f := must.Raise(t, hub, parent, "x")
+				settle()
+				lose(t, network, hub, worker, nested)
+				time.Sleep(30 * time.Second)
+
+				must.OK(t, hub.CancelRun(t.Context(), f.ID()))
+				settle()
+				wantState(t, hub, f.ID(), record.Stuck)
+				must.OK(t, hub.TerminateRun(t.Context(), f.ID(), "the test ends"))
+			})
+		})
+	}
+}
+
+func TestSuperseded_EachRetryKeepsTheResultBeforeIt(t *testing.T) {
+	for _, isOpen := range []bool{false, true} {
+		var fixed atomic.Bool
+		cart := &textEvent{Name: "cart", Durable: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+			if err := errors.Join(signalBranch(r, "add")(ctx), r.Sleep(ctx, time.Minute)); err != nil {
+				return "", err
+			}
+			if in != "good" && !fixed.Load() {
+				return "", errGivenUp
+			}
+			return in, nil
+		}}
+
+		inBubble(t, func(t *testing.T, n *distgear.Node) {
+			for _, in := range []string{"first", "second", "good"} {
+				time.Sleep(2 * time.Minute)
+				must.Raise(t, n, cart, in, distgear.ID("c"), distgear.Signal{Name: "add"})
+			}
+			if settle(); !isOpen {
+				time.Sleep(2 * time.Minute)
+			}
+			fixed.Store(true)
+			must.OK(t, errors.Join(n.RetryRun(t.Context(), "c/@0"), n.RetryRun(t.Context(), "c/@1")))
+			time.Sleep(time.Hour)
+
+			for id, want := range map[record.RunID]string{"c/@2": `"good"`, "c/@0": `"first"`, "c": `"second"`} {
+				must.Equal(t, "the result of "+string(id), string(must.FindRun(t, n, id).Result), want)
+			}
+		}, cart)
+	}
+}
