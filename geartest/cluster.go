@@ -21,6 +21,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/geartest/internal/static"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
@@ -176,6 +177,7 @@ func (c *Cluster) join(cfg distgear.Config, handlers Handlers) *distgear.Node {
 		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			c.t.Errorf("node %s: leaving: %v", cfg.Name, err)
 		}
+		static.Check(c.t, nodeapi.Of(n))
 	})
 
 	kinds, err := addHandlers(n, handlers)

@@ -21,6 +21,9 @@
 // Nodes.EncodeAll reveals within one process what sending does to values: a pointer is no longer
 // shared, a result is too large.
 //
+// A test fails if `distgear check` has findings in the package of a durable handler that one of its
+// nodes has in this process. Handlers in test files are not checked.
+//
 // # Guarantees
 //
 // A child process does not outlive its test. The test's cleanup kills it, and on Linux the kernel

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/cluster"
+	"github.com/distgear/distgear/geartest/internal/static"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
@@ -103,6 +104,7 @@ func (bed *testbed) startNode(cfg distgear.Config) *distgear.Node {
 		if err := nodeapi.IgnoreDropped(n.Leave(ctx)); err != nil {
 			bed.t.Errorf("node %s: leaving: %v", cfg.Name, err)
 		}
+		static.Check(bed.t, nodeapi.Of(n))
 	})
 	return n
 }

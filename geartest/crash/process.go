@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest/internal/static"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/journal"
@@ -77,6 +78,7 @@ func (w *world) startProcess() *process {
 		_ = n.Leave(p.ctx)
 		w.t.Fatal("crash: the node must be alone: unset DISTGEAR_HUB and DISTGEAR_SERVE")
 	}
+	static.Check(w.t, nodeapi.Of(n))
 	p.node = n
 	return p
 }

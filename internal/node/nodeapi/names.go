@@ -22,6 +22,8 @@ func (u *NameUse) Add(other NameUse) {
 type Names struct {
 	mu   sync.Mutex
 	uses map[string]NameUse
+
+	events []any // the handlers of events
 }
 
 // Add records the names of a handler.
@@ -33,12 +35,23 @@ func (n *Names) Add(h interface{ Kind() string }, isEvent bool) {
 	if n.uses == nil {
 		n.uses = map[string]NameUse{}
 	}
+	if isEvent {
+		n.events = append(n.events, h)
+	}
+
 	formerly := kinds[1:]
 	for _, kind := range kinds {
 		use := n.uses[kind]
 		use.Add(NameUse{IsEvent: isEvent, IsAction: !isEvent, Formerly: formerly})
 		n.uses[kind], formerly = use, nil
 	}
+}
+
+// Events returns the handlers of events.
+func (n *Names) Events() []any {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.events)
 }
 
 // Use returns what the node knows of a name.

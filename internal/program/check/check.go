@@ -23,10 +23,11 @@
 //
 // # Parts
 //
-// Callers import only this package. Each of its parts imports only those before it, and the last two are independent:
+// The command imports only this package. Each of its parts imports only those before it, and the last three are independent:
 //
 //   - source reads and indexes a program, and knows its calls
 //   - finding defines the findings
+//   - handlers runs package determinism
 //   - programs has the rules for a program with a home
 //   - servers has the rules for copies, and the planner of `distgear init`
 package check

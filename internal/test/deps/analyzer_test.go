@@ -1,6 +1,7 @@
 package deps
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -8,7 +9,8 @@ import (
 
 const analysisTools = "golang.org/x/tools"
 
-// TestAnalyzerStaysOutOfTheLibrary: a program links the analyzer and its framework only by importing package analyzer.
+// TestAnalyzerStaysOutOfTheLibrary: a program links the analyzer and its framework only by importing package analyzer,
+// and a test by importing geartest.
 func TestAnalyzerStaysOutOfTheLibrary(t *testing.T) {
 	tr := load(t)
 
@@ -21,6 +23,10 @@ func TestAnalyzerStaysOutOfTheLibrary(t *testing.T) {
 	if !slices.Contains(importers, "internal/program/determinism") {
 		t.Fatalf("the analyzer does not import %s: does the test still fit the tree?", analysisTools)
 	}
+
+	// Only tests import geartest, so no chain of a program leads through it.
+	tr = &tree{packages: maps.Clone(tr.packages)}
+	maps.DeleteFunc(tr.packages, func(pkg string, _ []*file) bool { return packageSet("geartest/...").contains(pkg) })
 
 	for pkg := range tr.packages {
 		if !public(pkg) || pkg == "analyzer" {

@@ -76,8 +76,13 @@ var restrictions = []struct {
 		reason: "blackboards are built from the public API, so hubs need no support for them",
 	},
 	{
-		from: "gateway metrics/... geartest/...", deny: "internal/program/... internal/ops/cli/...",
+		from: "gateway metrics/...", deny: "internal/program/... internal/ops/cli/...",
 		reason: "a user's program does not link the build tools or the command line",
+	},
+	{
+		from: "geartest/...", deny: "internal/program/... internal/ops/cli/...",
+		except: "internal/program/determinism internal/program/check/handlers internal/program/check/source internal/program/check/finding",
+		reason: "a user's tests link the analyzer of durable handlers, and no other build tool",
 	},
 	{
 		from: "geartest/...", deny: "internal/test/...", except: "internal/test/testkit",
@@ -168,7 +173,7 @@ var moduleRules = []moduleRule{
 	},
 	{
 		imports: analysisTools + "/go/analysis/... " + analysisTools + "/go/cfg",
-		users:   "internal/program/determinism internal/program/check internal/ops/cli",
+		users:   "internal/program/determinism internal/program/check/handlers internal/ops/cli",
 		reason:  "a user's program does not link the analyzer",
 	},
 	{
