@@ -209,7 +209,6 @@ func (n *Node) newOffer(kind string, h, wrapped Handler) *offer {
 		if e, ok := e.event().(durableEvent); ok {
 			o.durable, o.retention = e.durable(), e.retention()
 			o.retention.Kind, o.scope.DurableRun = kind, o.durable
-			n.api.HasDurableEvents.CompareAndSwap(false, o.durable)
 		}
 	}
 	return o

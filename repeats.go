@@ -2,10 +2,14 @@ package distgear
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/nodeapi"
@@ -56,12 +60,35 @@ func (e *Event[In, Out]) raiseOnce(ctx context.Context, n *Node, in In, wanted s
 	}
 
 	// The run may be forgotten by now, which matters only to a handler that waits for it.
-	if f, err = e.Find(ctx, n, record.RunID(id)); err != nil {
+	f, err = e.Find(ctx, n, record.RunID(id))
+	if err == nil && at < 0 && string(id) == wanted { // a signal or a debounced raise may join a run with any input
+		err = e.checkIsSameRun(ctx, n, record.RunID(id), in)
+	}
+	if err != nil {
 		var none Out
 		f = &Future[Out]{id: record.RunID(id), done: make(chan struct{})}
 		f.resolve(none, fmt.Errorf("%w: run %s was raised before this replay: %w", ErrUnknown, id, err))
 	}
 	return f, nil
+}
+
+// checkIsSameRun returns an error if the ID now belongs to a run of another event or with another input.
+func (e *Event[In, Out]) checkIsSameRun(ctx context.Context, n *Node, id record.RunID, in In) error {
+	v, err := n.durableRuns.Inspect(ctx, string(id))
+	if err != nil {
+		return err
+	}
+
+	isSame := v.Kind == e.Name || slices.Contains(e.Formerly, v.Kind)
+	if isSame && v.Round == 0 { // a later round has an input of its own
+		b, err := codec.Append(nil, in)
+		stored, ok := n.finder().DurableInput(ctx, v.Kind, id)
+		isSame = err != nil || !ok || n.types.SameAsStored(ctx, v.Kind, e.inputType(), stored, b)
+	}
+	if !isSame {
+		return errors.New(fault.RunReplaced)
+	}
+	return nil
 }
 
 // tellOnce is TellRun with the context of a durable handler.

@@ -11,6 +11,7 @@ import (
 	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/journal"
@@ -155,6 +156,9 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 	node, report, err := n.askOnce(ctx, id, &s, m)
 	if err == nil {
 		err = reportError(report, cluster.NodeName(node), s.Name)
+		if guard := runner.GuardOf(ctx); guard != nil {
+			guard.WatchError(err)
+		}
 	}
 	if err != nil || reply == nil {
 		return err

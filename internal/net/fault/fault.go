@@ -130,6 +130,8 @@ type Trace struct {
 
 	// OnMisfit is called by As for a registered error whose value does not fit its type. It may be nil.
 	OnMisfit func(misfit error)
+	// OnIs is called by Is with the identity of its target, and its result. It may be nil.
+	OnIs func(t *Trace, identity string, matched bool)
 }
 
 // TraceOf returns the trace of a reported error. If w is nil, the trace is empty.
@@ -150,12 +152,11 @@ func (t *Trace) Is(target error) bool {
 	}
 
 	id := identity(target)
-	for _, s := range t.Chain {
-		if s == id {
-			return true
-		}
+	matched := slices.Contains(t.Chain, id)
+	if t.OnIs != nil {
+		t.OnIs(t, id, matched)
 	}
-	return false
+	return matched
 }
 
 // Has reports whether a flag is set. A nil trace has no flags.

@@ -19,6 +19,9 @@ type Holder interface {
 	// ChangeOnce calls change and journals its result, or returns the result that the journal has for kind and identity.
 	// identity has no spaces.
 	ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error)
+
+	// WatchError is called with the error of another handler, before the handler gets it.
+	WatchError(err error)
 }
 
 // repeatsKey is the context key of the command that AllowRepeats was called for.

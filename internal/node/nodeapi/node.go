@@ -105,9 +105,6 @@ type Node struct {
 	// Transactions is set by package objects, for which Value would cost a lock in each transaction.
 	Transactions atomic.Value
 
-	// HasDurableEvents is set before the node first handles a durable event.
-	HasDurableEvents atomic.Bool
-
 	// Names answers the questions of an operator who pauses a name.
 	Names Names
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/runs/journal"
@@ -19,6 +20,9 @@ import (
 //     the result of the wrong call.
 //
 // Taking every such call for a new one would instead repeat a charge whose input has only gained a field.
+//
+// A sleep with another length is paired in the same way. A value, or a sleep of an equal length, is told from the
+// recorded one only by its place. Where that leaves a doubt, the run is parked before the call returns: see checkPlace.
 
 // adoptionState is the part of a replay that serves an adoption.
 type adoptionState struct {
@@ -28,6 +32,98 @@ type adoptionState struct {
 
 	drops   bool // the journal is that of one goroutine, and was exact until this adoption: see dropSkipped
 	settled int  // replay.ordered[:settled] are claimed, dropped or passed over
+
+	furthest  journal.Position   // where the latest of the claimed calls began
+	drawn     []string           // the keys of the values that were claimed since the last other call
+	lastSleep *journal.SleepCall // the claimed sleep that may prove to be paired wrongly; see checkSleepPair
+}
+
+// noteClaim notes that the handler has made a recorded call again.
+func (p *replay) noteClaim(c *journal.Call) {
+	a := &p.adoption
+	switch {
+	case p.ds.past.IsOfChangedHandler(c):
+	case c.Kind != journal.ValueCall:
+		a.furthest, a.drawn = max(a.furthest, c.Begin), a.drawn[:0]
+	case !slices.Contains(a.drawn, c.Key):
+		a.drawn = append(a.drawn, c.Key)
+	}
+	if c.Kind == journal.ValueCall {
+		return
+	}
+
+	if last := a.lastSleep; last != nil && (c.Begin <= last.ChangedAt || last.FormerKey == "" || last.FormerKey == c.Key) {
+		a.lastSleep = nil
+	}
+	if a.lastSleep == nil {
+		a.lastSleep = c.Sleep
+	}
+}
+
+// isAdoptedFor reports whether an operator has adopted the run after it was parked for a reason with some words. An
+// adoption that was meant for another change must not decide that too.
+func (ds *durableState) isAdoptedFor(words string) bool {
+	return ds.replay.isAdopted() && ds.past.WasParkedFor(words)
+}
+
+// cannotTell is part of the reason why checkPlace parks a run.
+const cannotTell = "an adoption cannot tell whether this call is new: "
+
+// checkPlace parks an adopted run if a value or a sleep may get the record of another call, or leave that call without
+// one. It may unlock the run.
+func (p *replay) checkPlace(b *blockedCall) {
+	ds := p.ds
+	if !ds.past.WasExact() || ds.onlyEnds() || !ds.Adopt && !ds.past.WasParkedFor(cannotTell) || ds.isAdoptedFor(cannotTell+b.String()) {
+		return
+	}
+
+	// Another goroutine may be about to make the call that is missing. If that call has changed, it waits seekRounds itself.
+	skipped := p.skippedBy(b)
+	for quiet := 0; skipped != nil && quiet < 2*seekRounds && ds.stopErr == nil; skipped = p.skippedBy(b) {
+		ds.busy++
+		ds.updateSuspendTimer()
+		if quiet++; ds.awaitProgress() {
+			quiet = 0
+		}
+		ds.busy--
+		ds.updateSuspendTimer()
+	}
+	if skipped == nil {
+		return
+	}
+
+	text := fmt.Sprintf("the handler has another shape than the journal of run %s says, and %s%s, before %s. If the release has added such a call, "+
+		"put it inside `if r.Version() >= N`, with N as the event's new Version; if it has only removed calls, adopt the run again", ds.run.id, cannotTell, b, skipped)
+	_ = ds.parkForOtherVersion(journal.WithDoubt(text, "a later call of the handler may get the wrong time, random numbers or sleep"))
+}
+
+// skippedBy returns the recorded step, raise, sleep or wait that the handler has to reach next, if b does not fit
+// before it: the record of b comes later, or the values before it are used up. Otherwise skippedBy returns nil.
+func (p *replay) skippedBy(b *blockedCall) *journal.Call {
+	calls, record := p.ds.past.Calls, p.firstUnclaimed(b)
+	after := sort.Search(len(calls), func(i int) bool { return calls[i].Begin > p.adoption.furthest })
+	at := slices.IndexFunc(calls[after:], func(c *journal.Call) bool { return !c.Claimed && c.IsRequired() && c.Kind != journal.ValueCall })
+	if at < 0 || record != nil && p.ds.past.IsOfChangedHandler(record) {
+		return nil
+	}
+
+	next := calls[after+at]
+	if record == nil && slices.Contains(p.adoption.drawn, b.keys[0]) || record != nil && !record.IsLoose() && next.End != 0 && next.End < record.Begin {
+		return next
+	}
+	return nil
+}
+
+// checkSleepPair parks the run if b is the sleep that a recorded one was, before another length was taken for it.
+func (p *replay) checkSleepPair(b *blockedCall) {
+	ds, last := p.ds, p.adoption.lastSleep
+	if b.kind != journal.SleptCall || last == nil || last.FormerKey != b.keys[0] || ds.onlyEnds() {
+		return
+	}
+
+	if p.adoption.lastSleep = nil; !ds.isAdoptedFor(wrongPair + b.String()) {
+		_ = ds.parkForWrongPair(b.String(), "if the run may make that sleep once more, adopt it again")
+	}
 }
 
 // isAdopted reports whether an operator has decided that the run continues with a handler that differs.
@@ -229,13 +325,17 @@ func (ds *durableState) checkRaisePairs(x *Raise) error {
 	return ds.stopErr
 }
 
-const adoptAgain = "check what the handler has done with that, and adopt the run again, which makes the new call"
+// Parts of the reason why parkForWrongPair parks a run.
+const (
+	wrongPair  = "has taken a new call for a change of "
+	adoptAgain = "check what the handler has done with that, and adopt the run again, which makes the new call"
+)
 
 // parkForWrongPair parks the run, unless it is cancelled. Another version of the handler would not help.
 func (ds *durableState) parkForWrongPair(what, remedy string) error {
 	if ds.run.cancelled && ds.stopErr == nil {
 		return fmt.Errorf("%w: a new call was taken for a change of %s", fault.ErrCancelled, what)
 	}
-	text := fmt.Sprintf("run %s has taken a new call for a change of %s, but its handler makes both, and the new call may have got the other's result: %s", ds.run.id, what, remedy)
+	text := fmt.Sprintf("run %s %s%s, but its handler makes both, and the new call may have got the other's result: %s", ds.run.id, wrongPair, what, remedy)
 	return ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: journal.WithDoubt(text, "its handler has acted on the result of "+what+" as that of another call")})
 }

@@ -87,7 +87,11 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 	m, replay := ds.currentPlan(h, p), &ds.replay
 	call, quiet := &blockedCall{kind: journal.PlanCall, plan: m.Plan}, 0
 	replay.noteAsker(call)
-	if x, err := ds.claimEqualPlan(m, p); x != nil || err != nil {
+	x, err := ds.claimEqualPlan(m, p)
+	if err == nil && p.Unnamed {
+		err = replay.checkEqualPlans(call, m, x)
+	}
+	if x != nil || err != nil {
 		return x, err
 	}
 	if err := ds.checkNewPlan(p); err != nil { // it was refused before too, and so has no record

@@ -92,6 +92,7 @@ type durableState struct {
 
 	keepsSentSteps bool // Adopt comes from a retry without Force: see retry_parked.go
 	locks          heldLocks
+	sentinels      sentinelTests
 }
 
 // unitSpaces holds the unit buffers of ended runs for reuse.
@@ -151,6 +152,7 @@ func (r *Run) acceptLease(lease *journal.Lease) error {
 	}
 	ds.Units = nil
 	ds.beginReplay()
+	ds.sentinels.load(past)
 
 	for _, s := range ds.Signals {
 		ds.lastSignal = max(ds.lastSignal, s.Number)
@@ -253,6 +255,7 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 	if release == nil || release.Reason != journal.Parked { // the handler may have claimed a plan that it does not fit
 		ds.markExact()
 		ds.journalOpenWaits()
+		ds.sentinels.addTo(&ds.unit)
 	} else if ds.past != nil && !ds.resumed { // or the journal would count as that of an earlier release
 		ds.markExact()
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"slices"
+	"sort"
 
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
@@ -16,6 +17,10 @@ import (
 //     a call, so nothing is known about their order from then on.
 //
 // A value or a sleep never overtakes otherwise: only its place tells it from an equal one.
+//
+// Equal plans claim their records in the journal's order. Among goroutines that is a schedule which could have happened,
+// as long as each record began after its caller's last result. Once a call has overtaken another, that may not hold: a
+// read that follows a write would get the result from before the write. See checkEqualPlans.
 
 // orderState is the part of a replay that decides which calls may leave the recorded order.
 type orderState struct {
@@ -26,6 +31,75 @@ type orderState struct {
 	hasEqualCalls bool              // two goroutines have made equal calls
 	askers        map[uint64]string // the first goroutine that has made a call, by the hash of its identity
 	seed          maphash.Seed
+
+	// These are kept once a result of goroutines was returned out of its order.
+	lastResults map[string]journal.Position // by goroutine
+	staleTakers map[string]string           // by the identity of a plan: the goroutine that took a record from before its last result
+}
+
+// noteResult notes that the calling goroutine gets a recorded result.
+func (p *replay) noteResult(c *journal.Call) {
+	if o := &p.order; o.reordered && p.concurrent > 0 {
+		if o.lastResults == nil {
+			o.lastResults, o.staleTakers = map[string]journal.Position{}, map[string]string{}
+		}
+		o.lastResults[goroutineID()] = c.End
+	}
+}
+
+// checkEqualPlans stops the handler if the unnamed plan m may have got the result of an equal plan in another turn of a
+// loop, or in another goroutine. x is the record that m has claimed, or nil. checkEqualPlans may unlock the run.
+func (p *replay) checkEqualPlans(b *blockedCall, m *journal.CurrentPlan, x *journal.PlanHistory) error {
+	ds := p.ds
+	if p.lenient || ds.onlyEnds() || x != nil && x.IsLoose() || !p.isTakenFromOtherTurn(m, x) && !p.isTakenFromOtherGoroutine(b, x) {
+		return nil
+	}
+	if ds.stopErr != nil || ds.isAdoptedFor(equalPlans) || p.surveyAgain([]*blockedCall{b}) {
+		return ds.stopErr
+	}
+
+	text := fmt.Sprintf("the handler has another shape than the journal of run %s says: %s, such as %s: range over `slices.Sorted(maps.Keys(m))`, "+
+		"or give these steps different inputs", ds.run.id, equalPlans, b)
+	return ds.parkForOtherVersion(journal.WithDoubt(text, "these steps may get each other's results"))
+}
+
+// equalPlans is part of the reason why checkEqualPlans parks a run.
+const equalPlans = "it has left the recorded order, and makes equal steps that may have different results"
+
+// isTakenFromOtherTurn reports whether the call after the last result is a plan that equals m, and m gets another result.
+func (p *replay) isTakenFromOtherTurn(m *journal.CurrentPlan, x *journal.PlanHistory) bool {
+	i := sort.Search(len(p.ordered), func(i int) bool { return p.ordered[i].Begin > p.cursor })
+	if i == len(p.ordered) || p.ordered[i].Kind != journal.PlanCall {
+		return false
+	}
+
+	next := p.ordered[i].Plan
+	if x != nil {
+		return x.Begin < p.cursor && (p.concurrent == 0 || p.order.reordered) && journal.DifferOnlyInResult(x, next)
+	}
+	if p.concurrent > 0 || !next.Claimed || !p.ds.past.MayVary(next) {
+		return false
+	}
+	f := p.ds.match(next, m, false) // an earlier turn may have taken it
+	return f.Same() && !f.UnsentChanged
+}
+
+// isTakenFromOtherGoroutine reports whether another goroutine has taken a record of this plan that it cannot have made.
+// That shows only now: a goroutine that is alone with a plan may be ranging over a map.
+func (p *replay) isTakenFromOtherGoroutine(b *blockedCall, x *journal.PlanHistory) bool {
+	o := &p.order
+	if o.lastResults == nil {
+		return false
+	}
+
+	asker, identity := goroutineID(), b.identity()
+	if taker, ok := o.staleTakers[identity]; ok && taker != asker {
+		return true
+	}
+	if x != nil && x.Begin < o.lastResults[asker] && p.ds.past.HasOtherResult(x) {
+		o.staleTakers[identity] = asker
+	}
+	return false
 }
 
 // noteAsker notes that the calling goroutine makes a call.

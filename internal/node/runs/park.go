@@ -28,6 +28,9 @@ func (ds *durableState) parkForOtherVersion(text string) error {
 	return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: text})
 }
 
+// onlyEnds reports whether the run is cancelled or being undone. It must then end whatever its handler is.
+func (ds *durableState) onlyEnds() bool { return ds.run.cancelled || ds.Unwind || ds.rollbackBegun }
+
 // parkForRaise parks the run because its handler raises an event in another way than the journal has.
 func (ds *durableState) parkForRaise(event string) error {
 	return ds.parkForOtherVersion(fmt.Sprintf(
@@ -45,6 +48,7 @@ func (ds *durableState) awaitRecordedCalls(returned error) {
 
 	p := &ds.replay
 	if !p.running {
+		ds.checkSentinels()
 		return
 	}
 

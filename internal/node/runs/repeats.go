@@ -52,12 +52,6 @@ func (r *Run) reportRefusal(e *runEnd) {
 	}
 }
 
-// The first byte of the recorded result of a change.
-const (
-	changeSucceeded = iota
-	changeFailed
-)
-
 // ChangeOnce implements runner.Holder. It locks the run.
 func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error) {
 	recorded, ok, err := ds.claimChange(kind, identity)
@@ -66,7 +60,7 @@ func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte,
 		return change()
 	case err != nil:
 		return nil, ds.cancelIfStopped()
-	case ok && len(recorded) > 0 && recorded[0] == changeSucceeded:
+	case ok && len(recorded) > 0 && recorded[0] == journal.ChangeSucceeded:
 		return recorded[1:], nil
 	case ok && len(recorded) > 0:
 		e, _ := wire.ParseError(recorded[1:]) // nil reads as "unknown"
@@ -77,9 +71,9 @@ func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte,
 		return nil, err
 	}
 	result, err := change()
-	recorded = append([]byte{changeSucceeded}, result...)
+	recorded = append([]byte{journal.ChangeSucceeded}, result...)
 	if err != nil {
-		recorded = wire.AppendError([]byte{changeFailed}, fault.Report(err).Error)
+		recorded = wire.AppendError([]byte{journal.ChangeFailed}, fault.Report(err).Error)
 	}
 
 	ds.run.mu.Lock()
@@ -98,8 +92,14 @@ func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte,
 func (ds *durableState) claimChange(kind, identity string) (recorded []byte, ok bool, err error) {
 	ds.run.mu.Lock()
 	defer ds.run.mu.Unlock()
-	if recorded, ok = ds.past.ClaimChange(kind, identity); ok || !ds.past.HasUnclaimedChange(kind) {
-		return recorded, ok, ds.stopErr
+	if recorded, ok = ds.past.ClaimChange(kind, identity); ok {
+		return recorded, true, ds.stopErr
+	}
+	if !ds.past.HasUnclaimedChange(kind) {
+		if !ds.replay.running {
+			ds.checkSentinels()
+		}
+		return nil, false, ds.stopErr
 	}
 
 	// It may be a recorded change with another ID or value, so the handler has to show first that it fits the journal.

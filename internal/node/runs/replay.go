@@ -108,12 +108,16 @@ func (ds *durableState) beginReplay() {
 	p.ds, p.lenient = ds, ds.resumed && !past.IsExact()
 	ds.position = past.Last
 	p.resumeAdoption()
-	if p.lenient || len(past.Calls) == 0 {
+	if !past.WasExact() || len(past.Calls) == 0 {
 		return
 	}
 
 	recordedEnds(past)
 	past.LoosenValuesOfInputs()
+	if p.lenient {
+		return
+	}
+
 	var open journal.Position // the latest end of the calls so far
 	for _, c := range past.Calls {
 		if c.IsRequired() {
@@ -146,6 +150,7 @@ func (p *replay) claim(c *journal.Call) {
 	}
 	c.Claimed = true
 	p.stall.quiet = 0
+	p.noteClaim(c)
 	if p.adoption.drops && goroutineID() == p.adoption.handler {
 		p.dropSkipped(c)
 	}
@@ -155,6 +160,11 @@ func (p *replay) claim(c *journal.Call) {
 // if the call is new, or the node has stopped.
 func (p *replay) seek(b *blockedCall) *journal.Call {
 	p.noteAsker(b)
+	if p.lenient && b.kind != journal.SignalCall {
+		p.checkSleepPair(b)
+		p.checkPlace(b)
+	}
+
 	first := p.firstUnclaimed(b)
 	switch {
 	case first == nil && !p.running:
@@ -177,6 +187,8 @@ func (p *replay) seek(b *blockedCall) *journal.Call {
 	}
 
 	if b.record == nil {
+		p.checkSleepPair(b)
+		p.ds.checkSentinels()
 		p.cursor = math.MaxInt
 		p.adoption.hasNewWait = p.adoption.hasNewWait || b.kind == journal.SignalCall
 		return nil
@@ -235,6 +247,7 @@ func (p *replay) awaitTurn(b *blockedCall) {
 		}
 
 		p.returning = false
+		p.noteResult(b.record)
 		p.last = lastResult{number: p.last.number + 1, recorded: b.record.EndedAt, returned: time.Now()}
 		p.advance()
 	}
@@ -246,6 +259,7 @@ func (p *replay) awaitOver(b *blockedCall) verdict {
 		return b.verdict
 	}
 	p.cursor = math.MaxInt
+	p.ds.checkSentinels()
 	return over
 }
 

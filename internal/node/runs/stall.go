@@ -139,7 +139,7 @@ func (p *replay) handleStall() {
 // dependsOnOrder reports whether the missing calls could get wrong records, or none, once the replay is over.
 func (p *replay) dependsOnOrder(missing []*journal.Call) bool {
 	isInRace := func(c *journal.Call) bool { return c.Rival != "" } // only the replay keeps a wait with its race
-	return slices.ContainsFunc(missing, isInRace) || p.concurrent > 0 && p.ds.past.MayHaveSwapped(missing)
+	return slices.ContainsFunc(missing, isInRace) || journal.HaveEqualPlans(missing) || p.concurrent > 0 && p.ds.past.MayHaveSwapped(missing)
 }
 
 // endWithout ends the replay although some calls are missing. The handler may still make them. It may also return

@@ -222,6 +222,7 @@ func (r *Run) AcceptInput(v *StoredValue) error {
 // The handler would otherwise take the failure for another one.
 func (r *Run) watchErrorValues(err error) {
 	if trace, ok := errors.AsType[*fault.Trace](err); ok && r.durable != nil {
+		trace.OnIs = r.durable.sentinels.note
 		trace.OnMisfit = func(misfit error) { _ = r.parkForMisfit(fault.Clip(misfit.Error())) }
 	}
 }

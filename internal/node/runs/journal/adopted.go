@@ -35,6 +35,12 @@ func (h *History) Loosen(isAdoption bool) *Record {
 // IsBeingAdopted reports whether an adoption has begun, and the handler has not reached all recorded plans since.
 func (h *History) IsBeingAdopted() bool { return h.isBeingAdopted }
 
+// IsOfChangedHandler reports whether a handler that differs from the journal has added the call. It then comes after
+// recorded calls that this handler makes later.
+func (h *History) IsOfChangedHandler(c *Call) bool {
+	return h.loosenedAt != 0 && c.Begin > h.loosenedAt
+}
+
 // WasParkedForChange reports whether the last record parks the run because its handler differs from the journal.
 func (h *History) WasParkedForChange() bool { return h.parkedForChange == h.Last }
 

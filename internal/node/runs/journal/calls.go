@@ -191,11 +191,13 @@ func (h *History) addMark(name string, v []byte) bool {
 	case ExactValue:
 		if h.lenient {
 			h.loosen(h.Calls)
+			h.parkedFor, h.loosenedAt = nil, 0
 		}
 		h.marked, h.lenient, h.isBeingAdopted = true, false, false
 		h.refusesRepeats = h.refusesRepeats || string(v) == refusalMark
 	case LenientValue:
 		h.lenient, h.isBeingAdopted = true, string(v) == adoptionMark
+		h.loosenedAt = cmp.Or(h.loosenedAt, h.Last)
 		clear(h.openWaits)
 	default:
 		return false
@@ -262,6 +264,6 @@ func (h *History) endOverdueSleeps() {
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
 	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) ||
-		name == openWaitValue || name == droppedValue || strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
+		name == openWaitValue || name == droppedValue || name == sentinelValue || strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
 		strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue) || strings.HasPrefix(name, LostValue)
 }

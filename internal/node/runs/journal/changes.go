@@ -17,6 +17,16 @@ func FirstRecord() *Record { return &Record{Kind: Value, Name: ExactValue, Input
 // RefusesRepeats reports whether the journal has begun with FirstRecord.
 func (h *History) RefusesRepeats() bool { return h.refusesRepeats }
 
+// The first byte of the recorded result of a change.
+const (
+	ChangeSucceeded = iota
+	ChangeFailed
+)
+
+func isSucceededChange(r *Record) bool {
+	return strings.HasPrefix(r.Name, changeValue) && len(r.Input) > 0 && r.Input[0] == ChangeSucceeded
+}
+
 // ChangeRecord returns the record of a change. identity has no spaces.
 func ChangeRecord(kind, identity string, result []byte) *Record {
 	return &Record{Kind: Value, Name: changeValue + identity + " " + kind, Input: result}

@@ -23,6 +23,7 @@ type History struct {
 	values   map[string][][]byte
 	progress latestProgress
 	sleeps   []*SleepCall
+	results  map[string]*planResults // see resultsOf
 	byKey    map[string]keyedCalls   // sleeps, signals and values
 	raises   map[string][]*RaiseCall // by event
 
@@ -35,6 +36,8 @@ type History struct {
 	unclaimedChanges map[string]int       // by kind
 
 	parkedForChange Position // of the latest record that parks the run because its handler differs
+	loosenedAt      Position // of the record that has made the journal lenient, while it is
+	parkedFor       [][]byte // the reasons why the run was parked since the journal last became exact
 	isBeingAdopted  bool
 	refusesRepeats  bool
 

@@ -42,6 +42,9 @@ type SleepCall struct {
 	Number   int    // within the run, from 1
 	Err      []byte // the error that ended the call early, if any
 	Extended bool   // a changed handler has moved Until
+
+	FormerKey string   // the Key before the latest ChangeKey; empty without one
+	ChangedAt Position // the end of the journal at that time
 }
 
 // ErrName returns the name of the Value record that holds Err.
@@ -70,7 +73,7 @@ func (n *SleepCall) keyName() string { return sleepPrefix + strconv.Itoa(n.Numbe
 // ChangeKey lets a call with another key claim the sleep from now on, and returns the record of that.
 func (h *History) ChangeKey(n *SleepCall, key string) *Record {
 	h.byKey[n.Key] = keyedCalls{all: slices.DeleteFunc(h.byKey[n.Key].all, func(c *Call) bool { return c == &n.Call })}
-	n.Key = key
+	n.FormerKey, n.Key, n.ChangedAt = n.Key, key, h.Last
 	h.fileByKey(&n.Call)
 	return &Record{Kind: Value, Name: n.keyName(), Input: []byte(key)}
 }

@@ -81,6 +81,62 @@ func (h *History) MayHaveSwapped(missing []*Call) bool {
 	return false
 }
 
+// DifferOnlyInResult reports whether two finished plans are equal, and have different results.
+func DifferOnlyInResult(a, b *PlanHistory) bool { return HaveEqualPlans([]*Call{&a.Call, &b.Call}) }
+
+// HaveEqualPlans reports whether two of the calls are equal plans with different results.
+func HaveEqualPlans(calls []*Call) bool {
+	for _, r := range groupResults(calls) {
+		if r.differ {
+			return true
+		}
+	}
+	return false
+}
+
+// planResults describes the results of the finished plans with one content.
+type planResults struct {
+	first  string
+	count  int
+	differ bool
+}
+
+func groupResults(calls []*Call) map[string]*planResults {
+	groups := map[string]*planResults{}
+	for _, c := range calls {
+		if c.Kind != PlanCall || c.End == 0 {
+			continue
+		}
+
+		content, result := c.contentAndResult()
+		if groups[content] == nil {
+			groups[content] = &planResults{first: result}
+		}
+		g := groups[content]
+		g.count, g.differ = g.count+1, g.differ || result != g.first
+	}
+	return groups
+}
+
+// resultsOf returns the results of the plans that equal p. The plans must have their ends.
+func (h *History) resultsOf(p *PlanHistory) planResults {
+	if h.results == nil {
+		h.results = groupResults(h.Calls)
+	}
+	content, _ := p.contentAndResult()
+	return *cmp.Or(h.results[content], &planResults{})
+}
+
+// HasOtherResult reports whether the plans that equal p have different results.
+func (h *History) HasOtherResult(p *PlanHistory) bool { return h.resultsOf(p).differ }
+
+// MayVary reports whether p has a result, and the journal does not show that an equal plan gets the same one.
+func (h *History) MayVary(p *PlanHistory) bool {
+	hasValue := func(f StepFacts) bool { return !f.OK || !slices.Contains([]string{"", "null", "{}"}, string(f.Result)) }
+	r := h.resultsOf(p)
+	return r.differ || r.count == 1 && slices.ContainsFunc(p.Facts(), hasValue)
+}
+
 // contentAndResult returns what tells the call from others, and what the handler has got from it.
 func (c *Call) contentAndResult() (content, result string) {
 	switch c.Kind {

@@ -54,6 +54,11 @@ func NeedsOtherVersion(reason string) bool {
 	return false
 }
 
+// WasParkedFor reports whether the run was parked for a reason with some words, and no adoption has ended since.
+func (h *History) WasParkedFor(words string) bool {
+	return slices.ContainsFunc(h.parkedFor, func(reason []byte) bool { return strings.Contains(string(reason), words) })
+}
+
 // SignalWait is a recorded wait for a signal, with its result unless it is open.
 type SignalWait struct {
 	Call
@@ -109,6 +114,8 @@ func (h *History) addValue(name string, v []byte) {
 		h.loosenAfterLastPlan()
 		clear(h.openWaits)
 	case ParkedValue:
+		h.parkedFor = append(h.parkedFor, v)
+
 		// The decision must not apply to a later version of the handler.
 		if h.isBeingAdopted = false; NeedsOtherVersion(string(v)) {
 			h.parkedForChange = h.Last

@@ -217,3 +217,69 @@ func TestAdoption_AnAddedStepHasTheMarkOfTheInput(t *testing.T) {
 		})
 	}
 }
+
+func TestAdoption_ParksWhereACallMayGetTheRecordOfAnother(t *testing.T) {
+	const unclear = "cannot tell whether this call is new"
+
+	for _, c := range []struct {
+		name, before, after, parked string
+		drawn                       string // after a second adoption; empty: the handler is fixed instead
+	}{
+		{name: "a time before the next", before: "now charge:a", after: "now now charge:a", parked: unclear},
+		{name: "a time before a step", before: "charge:a sleep:2h now", after: "now charge:a sleep:2h now", parked: unclear},
+		{name: "a time before a sleep", before: "now sleep:2h now", after: "now now sleep:2h now", parked: unclear},
+		{name: "a time after a race", before: "race:a now charge:b", after: "race:a now now charge:b", parked: unclear},
+		{name: "a draw", before: "unused charge:a", after: "unused unused charge:a", parked: unclear},
+		{name: "an equal sleep", before: "charge:a sleep:2h", after: "sleep:2h charge:a sleep:2h", parked: unclear},
+		{name: "a removed sleep", before: "sleep:2h now", after: "now", parked: unclear, drawn: "02h"},
+		{name: "another sleep", before: "now sleep:2h", after: "now sleep:900h sleep:2h", parked: mispaired, drawn: "00h"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var w world
+			var words atomic.Value
+			e, charge := script(&w, &words)
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				adopt := func(id record.RunID) {
+					_ = n.AdoptRun(t.Context(), id) // the state shows the result
+					time.Sleep(3 * time.Hour)
+				}
+				words.Store(c.before + " signal:go")
+				f := must.Raise(t, n, e, "")
+				time.Sleep(10 * time.Hour)
+				effects := w.list()
+
+				words.Store(c.after + " signal:go")
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "go"}))
+				time.Sleep(time.Minute)
+				adopt(f.ID())
+				wantParked(t, n, f.ID(), c.parked)
+
+				if c.drawn == "" {
+					words.Store(c.before + " signal:go")
+				}
+				adopt(f.ID())
+				wantState(t, n, f.ID(), record.OK)
+				if c.drawn != "" {
+					wantResult(t, f, c.drawn)
+				}
+				w.want(t, effects...)
+			}, e, charge)
+		})
+	}
+}
+
+func TestAdoption_FindsASleepBeforeAnOpenOne(t *testing.T) {
+	var w world
+	var words atomic.Value
+	e, charge := script(&w, &words)
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		words.Store("sleep:10h charge:a")
+		f := must.Raise(t, n, e, "")
+		time.Sleep(time.Hour)
+		words.Store("sleep:20h charge:x sleep:10h charge:a")
+		time.Sleep(10 * time.Hour)
+		must.OK(t, n.AdoptRun(t.Context(), f.ID()))
+		time.Sleep(10 * time.Hour)
+		wantParked(t, n, f.ID(), mispaired)
+	}, e, charge)
+}

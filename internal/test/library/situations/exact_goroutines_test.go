@@ -229,3 +229,89 @@ func TestFirst_InALoopOverAMap(t *testing.T) {
 		})
 	}
 }
+
+// register returns two actions that write and read one variable.
+func register() (write, read *distgear.Action[string, string]) {
+	var value atomic.Value
+	write = &distgear.Action[string, string]{Name: "write", Do: func(ctx context.Context, in string) (string, error) {
+		d, _ := time.ParseDuration(in)
+		err := work(ctx, d)
+		value.Store(in)
+		return "", err
+	}}
+	read = &distgear.Action[string, string]{Name: "read", Do: func(context.Context, string) (string, error) { return fmt.Sprint(value.Load()), nil }}
+	return write, read
+}
+
+// Each turn or goroutine writes its key and reads it back, with a step that is the same for all.
+func TestReplay_AnEqualStepDoesNotGetTheResultOfAnotherTurn(t *testing.T) {
+	keys := []string{"100ms", "200ms", "300ms"}
+	for name, c := range map[string]struct {
+		turns func(call int, turn func(i int))
+		state record.RunState
+	}{
+		"a map": {state: record.OK, turns: func(call int, turn func(int)) {
+			for i := range keys {
+				turn((call + i) % len(keys))
+			}
+		}},
+		"a map whose order does not recur": {state: record.Parked, turns: func(call int, turn func(int)) {
+			for i := range keys {
+				turn((min(call, 1) + i) % len(keys))
+			}
+		}},
+		"goroutines": {state: record.OK, turns: func(call int, turn func(int)) { inTurns(len(keys), call, turn) }},
+		"a slow goroutine": {state: record.OK, turns: func(call int, turn func(int)) {
+			inTurns(len(keys), 0, func(i int) {
+				if call == 1 && i == 0 {
+					_ = work(context.Background(), time.Second)
+				}
+				turn(i)
+			})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var calls atomic.Int64
+			write, read := register()
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+				got := make([]string, len(keys))
+				c.turns(int(calls.Add(1))-1, func(i int) {
+					if _, err := write.Run(ctx, r, distgear.Any(), keys[i]); err == nil {
+						got[i], _ = read.Run(ctx, r, distgear.Any(), "")
+					}
+				})
+				return fmt.Sprint(got), r.Sleep(ctx, time.Hour)
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(2 * time.Hour)
+				if wantState(t, n, f.ID(), c.state); c.state == record.OK && !t.Failed() {
+					wantResult(t, f, fmt.Sprint(keys))
+				}
+			}, e, write, read)
+		})
+	}
+}
+
+// Each round asks about the same keys in another order, and gets other results.
+func TestReplay_ALoopPollsTheKeysOfAMap(t *testing.T) {
+	var calls, polls atomic.Int64
+	poll := &distgear.Action[int, int64]{Name: "poll", Do: func(context.Context, int) (int64, error) { return polls.Add(1), nil }}
+	e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+		first, sum := int(calls.Add(1)), int64(0)
+		for round := 0; round < 3 && err == nil; round++ {
+			for key := range 4 {
+				answer, _ := poll.Run(ctx, r, distgear.Any(), (first+key)%4)
+				sum += answer
+			}
+			err = r.Sleep(ctx, time.Hour)
+		}
+		return fmt.Sprint(sum), err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		wantResult(t, must.Raise(t, n, e, ""), "78")
+		must.Equal(t, "calls of the handler", calls.Load(), 4)
+	}, e, poll)
+}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -392,4 +393,59 @@ func TestRepeats_AnIDThatVariesParksTheRun(t *testing.T) {
 		wantState(t, n, f.ID(), record.Parked)
 		w.want(t, "x")
 	}, note, e)
+}
+
+// The hub forgets the ID, and other work gets it before the handler is called again.
+func TestRepeats_AReplayDoesNotWaitForOtherWorkWithTheID(t *testing.T) {
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+		var w world
+		n, note, act := start(geartest.Nodes{}), noting(&w), w.action("act")
+		jobs := executor.Config{Durable: true, Retain: time.Minute}.New(n, "jobs")
+		change := func(ctx context.Context, in string) string {
+			run, err := note.Raise(ctx, n, in, distgear.ID("x"))
+			must.OK(t, err)
+			task, err := executor.Submit(ctx, jobs, act, in, executor.ID("x"))
+			must.OK(t, err)
+
+			raised, runErr := run.Wait(ctx)
+			submitted, taskErr := task.Wait(ctx)
+			return fmt.Sprintf("%q %v %q %v", raised, errors.Is(runErr, distgear.ErrUnknown), submitted, errors.Is(taskErr, distgear.ErrUnknown))
+		}
+		e := &distgear.Event[time.Duration, string]{Name: "waiter", Durable: true, On: func(ctx context.Context, r *distgear.Run, d time.Duration) (string, error) {
+			return change(ctx, "mine"), r.Sleep(ctx, d)
+		}}
+		must.OK(t, n.Handle(note, act, e))
+		ctx, stop := context.WithCancel(t.Context())
+		var worker sync.WaitGroup
+		worker.Go(func() { _ = jobs.Work(ctx, 1, act) })
+		defer worker.Wait()
+		defer stop()
+
+		wantResult(t, must.Raise(t, n, e, 10*time.Second), `"mine" false "mine" false`)
+		f := must.Raise(t, n, e, 5*time.Minute)
+		time.Sleep(5*time.Minute - 10*time.Second)
+		change(t.Context(), "another")
+		wantResult(t, f, `"" true "" true`)
+	})
+}
+
+func TestRepeats_ARetryRepeatsNoChangeAfterTheFailure(t *testing.T) {
+	var w world
+	note := noting(&w)
+	broken := &distgear.Action[string, string]{Name: "broken", Do: func(context.Context, string) (string, error) { return "", distgear.Clean(errGivenUp) }}
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		_, err := broken.Run(ctx, r, distgear.Any(), "")
+		return "", errors.Join(err, lastOf(note.Raise(ctx, r.Node(), "sorry", distgear.ID("note"))))
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(10 * time.Minute)
+		w.mu.Lock()
+		w.keys = nil // the service has forgotten its keys too
+		w.mu.Unlock()
+		must.OK(t, n.RetryRun(t.Context(), f.ID()))
+		time.Sleep(time.Minute)
+		w.want(t, "sorry")
+	}, note, broken, e)
 }
