@@ -146,10 +146,6 @@ func (e *Event[In, Out]) continuation(r *Run, err error) (*runs.Continuation, er
 
 	// This very handler has written the input, so what does not fit is its mistake, and no change of the type.
 	_, change := codec.Of[In]{}.Read(next.Input)
-	if change.Misfit(nil) != nil && r.inner.PredatesValueChecks() {
-		next.Input = codec.AsCallers(next.Input)
-		_, change = codec.Of[In]{}.Read(next.Input)
-	}
 	if err := change.Refusal(); err != nil {
 		return nil, fault.UndecodableInput("event", e.Name, e.inputType(), next.Input, err)
 	}

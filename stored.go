@@ -69,6 +69,10 @@ func (e *Event[In, Out]) checkNestedInput(c *Command) error {
 // acceptInput returns an error if the handler must not be called with the input of a run. A durable run may be parked
 // then.
 func (e *Event[In, Out]) acceptInput(r *Run, input []byte, change *codec.Change) error {
+	if isHubEvent(e.Name) && change.DecodeError() == nil { // the hub's record has more fields, and omits some
+		return nil
+	}
+
 	err := r.inner.AcceptInput(&runs.StoredValue{What: "the input", Data: input, Type: e.inputType(), Change: change, Replayed: true})
 	if err != nil {
 		return fault.UndecodableInput("event", e.Name, e.inputType(), input, err)

@@ -105,7 +105,7 @@ func encodeHypothesis[T any](h *Hypothesis[T], earlier json.RawMessage) (*rawHyp
 	}
 
 	values := codec.ForRoundTrip[T]()
-	value, err := values.JSON(h.Value)
+	value, err := values.MarkedJSON(h.Value)
 	if err == nil {
 		value, err = values.Keep(value, earlier)
 	}
@@ -233,7 +233,7 @@ func (l Level[T]) Change(tx *Tx, h Hypothesis[T]) {
 func sameJSON(a, b any) bool {
 	first, firstErr := json.Marshal(a)
 	second, secondErr := json.Marshal(b)
-	if firstErr != nil || secondErr != nil || len(first) != len(second) {
+	if firstErr != nil || secondErr != nil {
 		return false
 	}
 	return bytes.Equal(first, second) || reflect.DeepEqual(parseJSON(first), parseJSON(second))

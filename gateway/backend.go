@@ -97,7 +97,7 @@ type raiseOptions struct {
 type strictness int
 
 const (
-	refuseMisspelt strictness = iota // fields whose names resemble that of a known field
+	refuseMisspelt strictness = iota // fields that look misspelt or renamed
 	refuseUnknown                    // strict=true: all unknown fields
 	refuseNone                       // strict=false
 )

@@ -69,18 +69,18 @@ func (b nodeBackend) raise(ctx context.Context, event string, in json.RawMessage
 // Otherwise a misspelt field would be ignored, and the event would run without its value. It returns the marked input.
 func (b nodeBackend) checkInput(ctx context.Context, event string, in json.RawMessage, o raiseOptions) (json.RawMessage, error) {
 	if o.strictness == refuseNone {
-		return markUserInput(in), nil
+		return markWaivedInput(in), nil
 	}
 
 	given := in
 	if o.inputMissing {
 		given = nil
 	}
-	fits, err := nodeapi.Of(b.node).CheckInput(ctx, event, given, o.strictness == refuseUnknown)
+	verdict, err := nodeapi.Of(b.node).CheckInput(ctx, event, given, o.strictness == refuseUnknown)
 	if err != nil {
 		return nil, &inputError{err, b.node.Name()}
 	}
-	return markCheckedInput(in, fits), nil
+	return markCheckedInput(in, verdict, o.strictness), nil
 }
 
 // checkSignal is checkInput for the value of a signal.
@@ -89,23 +89,31 @@ func (b nodeBackend) checkSignal(ctx context.Context, id record.RunID, name stri
 		return nil, err
 	}
 	if strict == refuseNone {
-		return markUserInput(value), nil
+		return markWaivedInput(value), nil
 	}
 
-	fits, err := nodeapi.Of(b.node).CheckSignal(ctx, id, name, value, strict == refuseUnknown)
+	verdict, err := nodeapi.Of(b.node).CheckSignal(ctx, id, name, value, strict == refuseUnknown)
 	if err != nil {
 		return nil, &inputError{err, b.node.Name()}
 	}
-	return markCheckedInput(value, fits), nil
+	return markCheckedInput(value, verdict, strict), nil
 }
 
-// markCheckedInput is markUserInput for JSON that a handler may have found to fit its type. If a later version of that
-// handler has renamed a field, the mark parks the run.
-func markCheckedInput(in json.RawMessage, fits bool) json.RawMessage {
-	if fits && !userjson.IsInput(in) {
-		if marked, err := userjson.FittedInput(in); err == nil && len(marked) <= maxInput {
+// markCheckedInput is markUserInput for JSON that a handler has found to fit its type, or whose sender allows no unknown
+// field. If its first reader lacks a field that the check has not ignored, the mark parks the run.
+func markCheckedInput(in json.RawMessage, verdict nodeapi.Verdict, strict strictness) json.RawMessage {
+	if (verdict.Fits || strict == refuseUnknown) && !userjson.IsInput(in) {
+		if marked, err := userjson.FittedInput(in, verdict.Ignored); err == nil && len(marked) <= maxInput {
 			return marked
 		}
+	}
+	return markUserInput(in)
+}
+
+// markWaivedInput is markUserInput for JSON whose sender has asked that all unknown fields be ignored.
+func markWaivedInput(in json.RawMessage) json.RawMessage {
+	if marked, err := userjson.WaivedInput(in); err == nil && len(marked) <= maxInput && !userjson.IsInput(in) {
+		return marked
 	}
 	return markUserInput(in)
 }
@@ -113,8 +121,7 @@ func markCheckedInput(in json.RawMessage, fits bool) json.RawMessage {
 // markUserInput marks JSON as written by a person or a foreign program, so that it is decoded
 // leniently: 3.0 is accepted as an integer, for example.
 //
-// Field names are not checked again. Each owner of a durable run decodes the input, and an owner
-// with another version of the handler must not refuse it in the middle of the run.
+// The first reader refuses the unknown fields that look misspelt or renamed, and ignores the others.
 func markUserInput(in json.RawMessage) json.RawMessage {
 	if userjson.IsInput(in) {
 		return in
@@ -258,7 +265,7 @@ func markTaskInput(in json.RawMessage, strict strictness) json.RawMessage {
 			return markUserInput(in)
 		}
 	default:
-		return markUserInput(in)
+		return markWaivedInput(in)
 	}
 
 	if err != nil {

@@ -327,7 +327,7 @@ func (m *Map[K, V]) compute(ctx context.Context, key K, f func(old V, ok bool) (
 	for {
 		v, keep := f(old, rev != 0)
 
-		op := objects.MapOp{What: "compute", Verb: proto.VerbMapCompareAndSwap, Rev: rev, TTL: ms}
+		op := objects.MapOp{What: "compute", Verb: proto.VerbMapCompareAndSwap, HasRead: true, Rev: rev, TTL: ms}
 		if !keep {
 			if rev == 0 {
 				return zero, false, nil // there was no entry when the hub was asked, and there is to be none

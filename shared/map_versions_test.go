@@ -183,6 +183,15 @@ func TestMap_FieldsOfANewerVersion(t *testing.T) {
 			v, rev, err := m().LoadLatest(ctx, "ann")
 			return errors.Join(err, shared.Commit(ctx, n, m().IfRevision("ann", rev), m().ThenStore("ann", older{v.Balance + 1})))
 		},
+		"CompareAndSwap, read elsewhere": func(_ *distgear.Node, m func() *shared.Map[string, older]) error {
+			_, rev, err := written.LoadLatest(ctx, "ann")
+			_, _, swapErr := m().CompareAndSwap(ctx, "ann", rev, older{2})
+			return errors.Join(err, swapErr)
+		},
+		"Commit, read elsewhere": func(n *distgear.Node, m func() *shared.Map[string, older]) error {
+			_, rev, err := written.LoadLatest(ctx, "ann")
+			return errors.Join(err, shared.Commit(ctx, n, m().IfRevision("ann", rev), m().ThenStore("ann", older{2})))
+		},
 	} {
 		must(t, written.Store(ctx, "ann", newer{1, "note", new(0)}))
 		old := next(distgear.Config{})
@@ -198,6 +207,51 @@ func TestMap_FieldsOfANewerVersion(t *testing.T) {
 	must(t, errors.Join(err, moved.Store(ctx, "eve", v)))
 	if v, _, err := written.LoadLatest(ctx, "eve"); v.Note != "note" || err != nil {
 		t.Errorf("moved: %+v, %v", v, err)
+	}
+}
+
+func TestMap_MoveThatWouldLoseFieldsIsRefused(t *testing.T) {
+	type newer struct{ Balance, Limit int }
+	type older struct{ Balance int }
+
+	ctx, next := t.Context(), versions(t)
+	written := shared.NewMap[string, newer](next(distgear.Config{}), "accounts")
+	must(t, errors.Join(written.Store(ctx, "ann", newer{1, 2}), written.Store(ctx, "bob", newer{1, 0})))
+
+	old := next(distgear.Config{})
+	m, closed := shared.NewMap[string, older](old, "accounts"), shared.NewMap[string, older](old, "closed")
+	v, _, err := m.Load(ctx, "ann")
+	must(t, err)
+	for _, steps := range [][]shared.Step{{m.ThenDelete("ann"), m.ThenStore("eve", v)}, {closed.ThenStore("ann", v), m.ThenDelete("ann")}} {
+		if err := shared.Commit(ctx, old, steps...); !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), "dropped=Limit") {
+			t.Errorf("got %v", err)
+		}
+	}
+	must(t, shared.Commit(ctx, old, m.ThenDelete("bob"), m.ThenStore("eve", v)))
+	must(t, shared.Commit(ctx, old, m.ThenDelete("ann")))
+}
+
+func TestMap_OmittedFields(t *testing.T) {
+	type older struct {
+		Nick string `json:",omitempty"`
+	}
+	type newer struct {
+		Nick string `json:",omitempty"`
+		Note string
+	}
+	type retyped struct {
+		Nick  string   `json:",omitempty"`
+		Notes []string `json:",omitempty"`
+	}
+
+	ctx, next := t.Context(), versions(t)
+	must(t, shared.NewMap[string, newer](next(distgear.Config{}), "accounts").Store(ctx, "ann", newer{Note: "note"}))
+	for range 2 {
+		_, _, err := shared.NewMap[string, older](next(distgear.Config{}), "accounts").Compute(ctx, "ann", func(v older, _ bool) (older, bool) { return v, true })
+		must(t, err)
+	}
+	if _, _, err := shared.NewMap[string, retyped](next(distgear.Config{}), "accounts").Load(ctx, "ann"); !errors.Is(err, shared.ErrInvalid) {
+		t.Errorf("renamed and retyped: %v", err)
 	}
 }
 

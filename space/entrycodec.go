@@ -33,7 +33,7 @@ type entryCodec[T any] struct {
 }
 
 func newEntryCodec[T any](space string) entryCodec[T] {
-	c := entryCodec[T]{space: space, values: codec.ForRoundTrip[T](), buffers: &sync.Pool{New: func() any { return new([]byte) }}}
+	c := entryCodec[T]{space: space, values: codec.ForEntries[T](), buffers: &sync.Pool{New: func() any { return new([]byte) }}}
 
 	t := reflect.TypeFor[T]()
 	embedsUnknown := reflect.PointerTo(indirect(t)).Implements(reflect.TypeFor[interface{ unknownFields() codec.UnknownFields }]())

@@ -78,9 +78,14 @@ func TestCheck_ChangedTypes(t *testing.T) {
 			}
 		}
 
-		// The programs of an earlier release may always have had other types, so only what ends the run is a difference.
+		// The same rule applies to a run that a release before 0.5.0 has begun.
 		j.Units = asOfEarlierRelease(t, j.Units)
-		must.OK(t, j.Check(ctx, typedEvent[renamed, renamed, renamed]()))
+		must.OK(t, j.Check(ctx, typedEvent[reduced, extended, declared]()))
+		for _, h := range []distgear.Handler{typedEvent[renamed, price, price](), typedEvent[price, renamed, price](), typedEvent[price, price, renamed]()} {
+			if err := j.Check(ctx, h); err == nil || !strings.Contains(err.Error(), rename) {
+				t.Errorf("an earlier journal: got %v", err)
+			}
+		}
 		for _, h := range []distgear.Handler{typedEvent[retyped, price, price](), typedEvent[price, retyped, price](), typedEvent[price, price, retyped]()} {
 			if err := j.Check(ctx, h); err == nil || !strings.Contains(err.Error(), retype) {
 				t.Errorf("an earlier journal: got %v", err)

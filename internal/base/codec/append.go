@@ -137,7 +137,10 @@ func (ti *typeInfo) appendDeep(dst []byte, p any) ([]byte, error) {
 	}
 
 	if ti.needsSetMarks && ti.op == opJSON {
-		out = ti.markSetFields(out, len(dst)+1)
+		out = ti.markSetFields(out, len(dst)+1, false)
+	}
+	if ti.op == opJSON {
+		out = ti.markOmitted(out, len(dst)+1)
 	}
 	return out, nil
 }

@@ -14,7 +14,7 @@ func IsCallers(data []byte) bool {
 	return len(data) > 0 && data[0] == TagJSON && userjson.IsInput(data[1:])
 }
 
-// HasFitted reports whether a payload is a caller's JSON that a handler has checked, and of which it has known all names.
+// HasFitted reports whether a payload is a caller's JSON that a handler has checked.
 func HasFitted(data []byte) bool { return IsCallers(data) && userjson.HasFitted(data[1:]) }
 
 // AsCallers returns a payload of the same value for which IsCallers holds, or data itself if that is not JSON.

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unsafe"
+
+	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // This file has the reader's half of the rule. A value does not fit a type if it cannot be decoded, if decoding changes
@@ -19,8 +21,13 @@ import (
 //
 // A reader that keeps such a field may use the value, unless the field may have been renamed: the reader would then take
 // its replacement for zero. A replacement is a field that the value lacks, in the same struct or with the same name in
-// another. A field with omitempty or omitzero is missing from many values that fit, so it counts only if it could hold
-// the value. All elements of a slice or map count as one struct: a field that any of them has is not missing.
+// another. All elements of a slice or map count as one struct: a field that any of them has is not missing.
+//
+// A field with omitempty or omitzero is missing from many values that fit. An entry marks the fields that its writer has
+// omitted (see pathmark.go), so the others count. In any other value, such a field counts if it could hold the value.
+//
+// The extra fields of a caller's unchecked JSON are normal, so its first reader refuses only those that have a likely
+// replacement: one with a similar name, or one that may not be omitted and could hold the value.
 
 // A Change is the difference between a stored value and the type into which it was read. The methods of a nil Change
 // are those of a value without a difference.
@@ -37,12 +44,14 @@ type Change struct {
 	isCallers bool // no type has written the value, and no handler has checked it
 }
 
-// lostField is a field of a value that is not zero, and that the type lacks.
+// lostField is a field of a value that is or may be set, and that the type lacks.
 type lostField struct {
 	name         string
 	path         string   // such as Items[].Amount
 	replacements []string // the paths of the type's fields that may stand for it
+	likely       []string // the likely replacements, in a caller's JSON
 	kept         bool     // the type embeds UnknownFields
+	looksZero    bool     // it counts only as long as it has a replacement
 }
 
 // Read decodes a payload, and leaves it to the caller what a difference from the type means. The Change is nil if there is
@@ -65,7 +74,7 @@ func (o Of[T]) Read(data []byte) (T, *Change) {
 //go:noinline
 func readHeap[T any](data []byte, ti *typeInfo) (v T, change *Change) {
 	p := ti.at(unsafe.Pointer(&v))
-	if change = ti.change(data, p, ti.decodeDeep(data, p), false); change.DecodeError() != nil {
+	if change = ti.change(data, p, ti.decodeDeep(data, p)); change.DecodeError() != nil {
 		var zero T
 		return zero, change
 	}
@@ -96,7 +105,7 @@ func ReadAny(data []byte, v any) (*Change, error) {
 
 	p.Elem().SetZero()
 	v = ti.at(p.UnsafePointer())
-	change := ti.change(data, v, ti.decodeDeep(data, v), false)
+	change := ti.change(data, v, ti.decodeDeep(data, v))
 	if change.DecodeError() != nil {
 		p.Elem().SetZero()
 	}
@@ -125,7 +134,7 @@ func (ti *typeInfo) knowsAll(data []byte) bool {
 }
 
 // change compares a payload that is not empty with the type. It was decoded into the target of p, with the error err.
-func (ti *typeInfo) change(data []byte, p any, err error, lacksMarks bool) *Change {
+func (ti *typeInfo) change(data []byte, p any, err error) *Change {
 	if err != nil {
 		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: shortCause(err)}
 	}
@@ -133,14 +142,20 @@ func (ti *typeInfo) change(data []byte, p any, err error, lacksMarks bool) *Chan
 		return nil
 	}
 
-	c := comparison{isCallers: IsCallers(data), lacksMarks: lacksMarks}
-	if ti.risks.extraNames { // what a method derives from the fields is no field
+	c := comparison{isCallers: IsCallers(data), isEntry: ti.isEntry}
+	if c.isEntry || HasFitted(data) {
+		c.marks = pathMarksOf(data)
+	}
+	if ti.risks.extraNames || ti.hasDecoders { // what a method derives from the fields is no field
 		var own comparison
 		again, _ := ti.appendRecovering(nil, p) // after an error no name is excused
+		if bytes.Equal(again, data[1:]) {
+			return nil
+		}
 		own.visit(ti.shape, "", again)
 		c.derived = own.unknownPaths
 	}
-	c.visit(ti.shape, "", ti.withCurrentNames(data[1:]))
+	c.visit(ti.shape, "", ti.asCompared(data[1:]))
 
 	switch {
 	case c.distortion != "":
@@ -152,6 +167,9 @@ func (ti *typeInfo) change(data []byte, p any, err error, lacksMarks bool) *Chan
 	lost := c.lostFields()
 	for i := range lost {
 		lost[i].kept = ti.unknownAt != nil && !strings.Contains(lost[i].path, "[]")
+		if userjson.IsWaived(data[1:]) {
+			lost[i].likely = nil
+		}
 	}
 	return &Change{typ: ti.typ, lost: lost, isCallers: c.isCallers && !HasFitted(data)}
 }
@@ -189,9 +207,10 @@ type comparison struct {
 	places []*place
 	byPath map[string]*place
 
-	isCallers  bool            // a person's decimals are meant to be rounded, and JSON decides between two spellings
-	lacksMarks bool            // the value is the result of Of.JSON, which writes no setMark
-	derived    map[string]bool // paths that do not count as unknown
+	isCallers bool            // a person's decimals are meant to be rounded, and JSON decides between two spellings
+	isEntry   bool            // see ForEntries
+	marks     pathMarks       // what the writer of an entry has omitted, or what the check of a caller's JSON has ignored
+	derived   map[string]bool // paths that do not count as unknown
 
 	unknownPaths map[string]bool // also of those that are zero
 	distortion   string          // how decoding changes a part that the type has, if it does
@@ -204,7 +223,7 @@ type place struct {
 	present map[*shapeField]bool
 	unknown []string          // the names that the shape lacks and whose values are not zero
 	values  map[string][]byte // the first such value of each
-	zeros   map[string]bool   // the other names that the shape lacks, unless they are null
+	zeros   map[string][]byte // the values of the other names that the shape lacks, unless they are null
 }
 
 func (c *comparison) visit(s *shape, path string, value []byte) {
@@ -233,7 +252,7 @@ func (c *comparison) placeAt(s *shape, path string) *place {
 		if c.byPath == nil {
 			c.byPath = map[string]*place{}
 		}
-		p = &place{shape: s, present: map[*shapeField]bool{}, values: map[string][]byte{}, zeros: map[string]bool{}}
+		p = &place{shape: s, present: map[*shapeField]bool{}, values: map[string][]byte{}, zeros: map[string][]byte{}}
 		if path != "" {
 			p.prefix = path + "."
 		}
@@ -254,7 +273,7 @@ func (c *comparison) visitStruct(p *place, object []byte) {
 			c.visit(f.shape, p.prefix+f.Name, value)
 			continue
 		}
-		if p.shape.drops(name) || c.derived[p.prefix+name] {
+		if p.shape.drops(name) || c.derived[p.prefix+name] || c.isCallers && c.marks.has(p.prefix+name) {
 			continue
 		}
 
@@ -265,7 +284,7 @@ func (c *comparison) visitStruct(p *place, object []byte) {
 		if p.values[name] == nil && at.isSet(value) {
 			p.unknown, p.values[name] = append(p.unknown, name), value
 		} else if string(value) != "null" {
-			p.zeros[name] = true
+			p.zeros[name] = value
 		}
 	}
 }
@@ -282,34 +301,62 @@ func (p *place) missing() (fields []*shapeField) {
 
 // lostFields returns the unknown fields of all places, each with its replacements.
 func (c *comparison) lostFields() (lost []lostField) {
-	missingByName := map[string][]string{}
+	type absentField struct {
+		*shapeField
+
+		place *place
+	}
+	var absent []absentField
 	for _, p := range c.places {
 		for _, f := range p.missing() {
-			name := strings.ToLower(f.Name)
-			missingByName[name] = append(missingByName[name], p.prefix+f.Name)
+			if !c.isEntry || !c.marks.has(p.prefix+f.Name) {
+				absent = append(absent, absentField{f, p})
+			}
 		}
 	}
 
 	for _, p := range c.places {
-		missing := p.missing()
-		for _, name := range p.unknown {
-			l := lostField{name: name, path: p.prefix + name, replacements: slices.Clip(missingByName[strings.ToLower(name)])}
-			for _, f := range missing {
-				if !f.MayOmit || f.canHold(p.values[name]) {
-					l.replacements = append(l.replacements, p.prefix+f.Name)
+		maps.DeleteFunc(p.zeros, func(name string, _ []byte) bool { return p.values[name] != nil })
+		for _, name := range slices.Concat(p.unknown, slices.Sorted(maps.Keys(p.zeros))) {
+			l, value := lostField{name: name, path: p.prefix + name}, p.values[name]
+			if l.looksZero = value == nil; l.looksZero {
+				value = p.zeros[name]
+			}
+
+			for _, f := range absent {
+				isMoved := f.place != p && strings.EqualFold(f.Name, name)
+				if f.place != p && !isMoved {
+					continue
+				}
+				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry
+				isMisspelt := c.isCallers && !isMoved && userjson.Resembles(name, f.Name)
+
+				// A caller and the releases up to 0.5.0 write no setMark, so a zero may be a set pointer that was renamed.
+				if l.looksZero && (!isExpected && !isMisspelt || !f.takesAsSet(value)) {
+					continue
+				}
+				if isMoved || isExpected || f.canHold(value) {
+					l.replacements = append(l.replacements, path)
+				}
+				if isMisspelt || c.isCallers && isExpected && f.canHold(value) {
+					l.likely = append(l.likely, path)
 				}
 			}
-			lost = append(lost, l)
-		}
-
-		// Without a setMark, a zero may be or contain a set pointer, in a field that has been renamed since.
-		if i := slices.IndexFunc(missing, func(f *shapeField) bool { return !f.MayOmit }); i >= 0 && c.lacksMarks {
-			for _, name := range slices.Sorted(maps.Keys(p.zeros)) {
-				lost = append(lost, lostField{name: name, path: p.prefix + name, replacements: []string{p.prefix + missing[i].Name}})
+			if !l.looksZero || l.replacements != nil {
+				lost = append(lost, l)
 			}
 		}
 	}
 	return lost
+}
+
+// takesAsSet reports whether the field is set after it has decoded JSON that looks zero.
+func (f *shapeField) takesAsSet(value []byte) bool {
+	ti, p := typeInfoOf(f.Type), reflect.New(f.Type)
+	if !mayLookZero(f.Type) && !ti.needsSetMarks || ti.unmarshal(value, p.Interface()) != nil {
+		return false
+	}
+	return !p.Elem().IsZero() && (f.Type.Kind() != reflect.Map && f.Type.Kind() != reflect.Slice || p.Elem().Len() > 0)
 }
 
 // canHold reports whether a JSON value can be decoded into the field, perhaps after a change between number and text.
@@ -371,7 +418,7 @@ func Differences(t reflect.Type, data []byte) (paths []string) {
 	}
 
 	var c comparison
-	c.visit(ti.shape, "", ti.withCurrentNames(data[1:]))
+	c.visit(ti.shape, "", ti.asCompared(data[1:]))
 	for _, p := range c.places {
 		for _, name := range p.unknown {
 			paths = append(paths, p.prefix+name)
@@ -381,6 +428,19 @@ func Differences(t reflect.Type, data []byte) (paths []string) {
 		}
 	}
 	return paths
+}
+
+// MarksOfIgnored returns the marks of all names in a decodable payload that the type t lacks, for userjson.FittedInput.
+func MarksOfIgnored(t reflect.Type, data []byte) string {
+	var c comparison
+	ti := typeInfoOf(t)
+	c.visit(ti.shape, "", ti.asCompared(data[1:]))
+
+	var marks []byte
+	for _, path := range slices.Sorted(maps.Keys(c.unknownPaths)) {
+		marks = emptyPath.add(path).appendMark(marks)
+	}
+	return string(marks)
 }
 
 // ErrMisfit is wrapped by the errors of Change.Misfit. The reasons of parked runs are recognized by its text.
@@ -393,10 +453,10 @@ const maxNamed = 4
 // nil, or the result of Differences for an earlier reader of the value.
 func (c *Change) Misfit(accepted []string) error { return c.misfit(accepted, false) }
 
-// Refusal is Misfit for a reader that does not store what it has accepted. The extra fields of a caller's JSON are
-// normal. For a value that cannot be decoded, it returns Err.
+// Refusal is Misfit for a reader that does not store what it has accepted. For a value that cannot be decoded, it
+// returns Err.
 func (c *Change) Refusal() error {
-	if c == nil || c.Err != nil || c.isCallers {
+	if c == nil || c.Err != nil {
 		return c.DecodeError()
 	}
 	return c.describe(false)
@@ -425,12 +485,15 @@ func (c *Change) misfit(accepted []string, keepsAll bool) error {
 		return fmt.Errorf("%w %s: %s: run a program whose type can decode it; instead of changing a field's type, add a field", ErrMisfit, c.typ, c.cause)
 	}
 
-	isAccepted := setOf(accepted)
+	isAccepted, isFirstReader := setOf(accepted), c.isCallers && accepted == nil
 	var from, to []string
 	var name string
 	for _, l := range c.lost {
 		replacements := slices.DeleteFunc(slices.Clone(l.replacements), func(path string) bool { return isAccepted[path] })
-		if isAccepted[l.path] || (keepsAll || l.kept) && len(replacements) == 0 {
+		if isFirstReader {
+			replacements = l.likely
+		}
+		if isAccepted[l.path] || (keepsAll || isFirstReader || l.kept || l.looksZero) && len(replacements) == 0 {
 			continue
 		}
 		if from = append(from, l.path); len(from) == 1 {
@@ -441,6 +504,9 @@ func (c *Change) misfit(accepted []string, keepsAll bool) error {
 	switch {
 	case len(from) == 0:
 		return nil
+	case isFirstReader:
+		return fmt.Errorf("%w %s: the value has %s, and the type has %s instead: correct the name, tag a renamed field `distgear:\"was=%s\"`, "+
+			"or add a field _ struct{} `distgear:\"dropped=*\"` to ignore extra fields", ErrMisfit, c.typ, nameSome(from), nameSome(to), name)
 	case len(to) == 0:
 		return fmt.Errorf("%w %s: the value has %s, which the type lacks: run a program whose type has it, or add a field _ struct{} `distgear:\"dropped=%s\"` to drop it",
 			ErrMisfit, c.typ, nameSome(from), name)

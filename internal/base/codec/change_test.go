@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/test/testkit/must"
 )
 
 type (
@@ -17,6 +18,9 @@ type (
 	noted   struct {
 		ID   int
 		Note string `json:",omitempty"`
+	}
+	limited struct {
+		Limit *int `json:",omitempty"`
 	}
 	wasAmount struct {
 		Cents int `distgear:"was=Amount,was=sum"`
@@ -33,15 +37,27 @@ type (
 		_     struct{} `distgear:"dropped=*"`
 		Cents int
 	}
-	readsItself struct{ Cents int }
-	showsEuros  struct{ Cents int }
+	readsItself struct {
+		Cents int
+		Tax   inCents
+	}
+	showsEuros struct{ Cents int }
 )
 
 func (s showsEuros) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]int{"Cents": s.Cents, "Euros": s.Cents / 100})
 }
 
-func (r *readsItself) UnmarshalJSON([]byte) error { return nil }
+// UnmarshalJSON also reads an earlier format.
+func (r *readsItself) UnmarshalJSON(data []byte) error {
+	var all struct {
+		Cents, Euros int
+		Tax          inCents
+	}
+	err := json.Unmarshal(data, &all)
+	r.Cents, r.Tax = all.Cents+100*all.Euros, all.Tax
+	return err
+}
 
 func TestRead_Rule(t *testing.T) {
 	for _, c := range []struct {
@@ -89,7 +105,12 @@ func TestRead_Rule(t *testing.T) {
 		{"derived by a method", `j{"Cents":100,"Euros":1}`, new(showsEuros), "", ""},
 		{"map", `j{"Amount":1}`, new(map[string]int), "", ""},
 		{"any", `j{"P":{"Amount":1}}`, new(struct{ P any }), "", ""},
-		{"own method", `j{"Amount":1}`, new(readsItself), "", ""},
+		{"read by a method", `j{"Euros":1}`, new(readsItself), "", ""},
+		{"ignored by a method", `j[{"Euros":1,"Amount":1}]`, new([]*readsItself), "[].Amount", "[].Cents, [].Tax instead"},
+		{"ignored within a method's field", `j{"Euros":1,"Tax":{"Amount":1}}`, new(readsItself), "Tax.Amount", "Tax.Cents instead"},
+		{"unmarked zero, renamed pointer", `j{"Max":0}`, new(struct{ Limit *int }), "Max", "Limit instead"},
+		{"unmarked zero, renamed struct", `j{"A":{"Max":0}}`, new(struct{ B struct{ Max *int } }), "A", "B instead"},
+		{"zero beside an omitted pointer", `j{"Tax":0}`, new(limited), "", ""},
 	} {
 		change, err := codec.ReadAny([]byte(c.stored), c.into)
 		if err != nil {
@@ -128,6 +149,91 @@ func TestFromJSON_RenamedZeroMayBeSet(t *testing.T) {
 	if err := c.RefusalIfKept(); !errors.Is(err, codec.ErrMisfit) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestMarkedJSON_KeepsItsMarksWithinOtherJSON(t *testing.T) {
+	type before struct {
+		Max *int `json:"Übermaß,omitempty"`
+	}
+	data, err := codec.For[before]().MarkedJSON(before{new(0)})
+	must.OK(t, err)
+	data, err = json.Marshal(json.RawMessage(data))
+	must.OK(t, err)
+
+	if same, c := codec.For[before]().FromJSON(data); c != nil || same.Max == nil {
+		t.Errorf("%s is read as %v, %v", data, same, c)
+	}
+	_, c := codec.For[limited]().FromJSON(data)
+	must.Fail(t, c.RefusalIfKept(), codec.ErrMisfit, "Limit instead")
+}
+
+func TestRead_FirstReaderOfACaller(t *testing.T) {
+	type order struct {
+		Cents int
+		Note  string `json:",omitempty"`
+		Limit *int   `json:",omitempty"`
+	}
+	for text, misfit := range map[string]string{
+		`{"cents":1,"trace":"x","count":7}`: "",
+		`{"trace":"x"}`:                     "",
+		`{"cnets":"x"}`:                     "has cnets, and the type has Cents",
+		`{"amount":1}`:                      "has amount, and the type has Cents",
+		`{"cents":1,"nte":"a"}`:             "has nte, and the type has Note",
+		`{"cents":1,"limti":0}`:             "has limti, and the type has Limit",
+	} {
+		lenient, _ := userjson.Input([]byte(text), true)
+		waived, _ := userjson.WaivedInput([]byte(text))
+		must.OK(t, codec.Decode(append([]byte("j"), waived...), new(order)))
+
+		for _, payload := range []string{"j" + string(lenient), string(codec.AsCallers([]byte("j" + text)))} {
+			if err := codec.Decode([]byte(payload), new(order)); misfit == "" {
+				must.OK(t, err)
+			} else {
+				must.Fail(t, err, codec.ErrMisfit, misfit)
+			}
+		}
+	}
+}
+
+func TestForEntries_TellsAddedFromRenamed(t *testing.T) {
+	type added struct {
+		ID   int
+		Note string `json:",omitempty"`
+		Text string
+	}
+	type renamed struct {
+		ID   int
+		Tags []string `json:",omitempty"`
+	}
+	data, err := codec.ForEntries[[]added]().Append(nil, []added{{ID: 1, Text: "a"}})
+	must.OK(t, err)
+
+	older := codec.ForEntries[[]noted]()
+	_, c := older.Read(data)
+	must.OK(t, c.RefusalIfKept())
+	_, c = codec.ForEntries[[]renamed]().Read(data)
+	must.Fail(t, c.RefusalIfKept(), codec.ErrMisfit, "[].Tags instead")
+
+	kept, err := older.Keep([]byte(`[{"ID":1}]`), data[1:])
+	must.OK(t, err)
+	_, c = older.Read(append([]byte("j"), kept...))
+	must.OK(t, c.RefusalIfKept())
+}
+
+func TestUnknownFields_KeepTheirMarksAndPlaces(t *testing.T) {
+	type unknown struct{ fields codec.UnknownFields }
+	type carrier struct {
+		unknown
+
+		Sum inCents `json:",omitzero"`
+	}
+	v, err := codec.For[carrier]().New([]byte("j{\"Sum\":{\"Cents\":0,\"Tax\":1},\"Limit\":\t0}"))
+	must.OK(t, err)
+	data, err := codec.Append(nil, v)
+	must.OK(t, err)
+
+	_, c := codec.For[struct{ Sum inCents }]().Read(data)
+	must.Equal(t, "the set fields in "+string(v.fields), strings.Join(c.Lost(), " "), "Limit Sum.Tax")
 }
 
 func TestRead_OtherKind(t *testing.T) {

@@ -60,7 +60,9 @@
 //   - sendable.go: the types that cannot be sent
 //   - loss.go, losscheck.go, data.go: the sender's half of the rule, its plan for each type, and what counts as data
 //   - change.go, rounding.go: the reader's half of the rule
+//   - consumed.go: the names that a struct reads with its own method
 //   - setmark.go: the mark of a field that is set and looks zero
+//   - pathmark.go: the marks of omitted fields, and of ignored names
 //   - keep.go, unknown.go: keeping the fields that another version of a program wrote
 //   - same.go, digest.go: whether two payloads have the same value
 //   - callers.go: JSON that was not written from a type of the program
@@ -97,6 +99,20 @@ func ForRoundTrip[T any]() Of[T] {
 	ti := *For[T]().info
 	ti.roundTrip = true
 	return Of[T]{&ti}
+}
+
+// ForEntries is ForRoundTrip for values that stay where they are while several versions of a program read and replace
+// them. It marks the fields that it omits, so that a reader can tell an added field from a renamed one.
+func ForEntries[T any]() Of[T] {
+	o := ForRoundTrip[T]()
+	o.info.isEntry = true
+	return o
+}
+
+// HasFields reports whether another version of T may have fields that T lacks.
+func (o Of[T]) HasFields() bool {
+	s := o.lookup().shape
+	return s != nil && s.floatBits == 0
 }
 
 func (o Of[T]) lookup() *typeInfo {

@@ -418,7 +418,7 @@ func TestUserInput(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lenient, _ := userjson.Input([]byte(text), true)
+	lenient, _ := userjson.WaivedInput([]byte(text))
 	send := func(in json.RawMessage) []byte {
 		b, err := codec.Append(nil, in)
 		if err != nil {

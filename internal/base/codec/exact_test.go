@@ -163,7 +163,7 @@ func TestUnknownFields(t *testing.T) {
 		Inner struct{ B int }
 	}
 	const newer = `j { "a": 1, "New": [1, {"x": "}"}], "Inner": {"B": 2, "C\u00e4": null} }`
-	const want = `j{"A":5,"Inner":{"B":2,"Cä":null},"New":[1, {"x": "}"}]}`
+	const want = `j{"A":5,"Inner":{"B":2,"C\u00e4": null},"New": [1, {"x": "}"}]}`
 
 	var v older
 	var p *older

@@ -13,6 +13,15 @@ func (o Of[T]) JSON(v T) ([]byte, error) {
 	return ti.marshal(ti.at(unsafe.Pointer(&v)))
 }
 
+// MarkedJSON is JSON for a value that another version of the program may read, with [Of.FromJSON].
+func (o Of[T]) MarkedJSON(v T) ([]byte, error) {
+	data, err := o.JSON(v)
+	if ti := o.lookup(); err == nil && ti.needsSetMarks {
+		data = ti.markSetFields(data, 0, true)
+	}
+	return data, err
+}
+
 // JSON is [Of.JSON] for a type that is known only at run time.
 func JSON(v any) ([]byte, error) {
 	if v == nil {
@@ -36,11 +45,11 @@ func (ti *typeInfo) marshal(p any) ([]byte, error) {
 	return data, nil
 }
 
-// FromJSON is [Of.Read] for the result of JSON. The errors of its decoding are those of encoding/json.
+// FromJSON is [Of.Read] for the result of JSON or MarkedJSON. The errors of its decoding are those of encoding/json.
 func (o Of[T]) FromJSON(data []byte) (v T, change *Change) {
 	ti := o.lookup()
 	payload, p := append([]byte{TagJSON}, data...), ti.at(unsafe.Pointer(&v))
-	if change = ti.change(payload, p, ti.unmarshal(data, p), true); change.DecodeError() != nil {
+	if change = ti.change(payload, p, ti.unmarshal(data, p)); change.DecodeError() != nil {
 		var zero T
 		return zero, change
 	}

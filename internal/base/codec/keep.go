@@ -18,12 +18,12 @@ func (o Of[T]) Keep(next, earlier []byte) ([]byte, error) {
 		return next, nil
 	}
 
-	kept, ambiguous := ti.shape.keep(next, ti.withCurrentNames(earlier), "")
+	kept, ambiguous := ti.shape.keep(next, ti.asCompared(earlier), "")
 	if ambiguous != nil {
 		return nil, fmt.Errorf("the stored value %w %s: it has %s, which the type lacks, and that element was changed or moved: "+
 			"run a program whose type has the field, or add a field _ struct{} `distgear:\"dropped=%s\"` to drop it", ErrMisfit, ti.typ, ambiguous.path, ambiguous.name)
 	}
-	return kept, nil
+	return ti.markOmitted(kept, 0), nil
 }
 
 // keep implements Keep for the part of a value at a path. If it fails, it returns the member that has no place.

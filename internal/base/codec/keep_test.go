@@ -41,3 +41,10 @@ func TestKeep(t *testing.T) {
 		}
 	}
 }
+
+func TestKeep_LeavesOutWhatAMethodHasRead(t *testing.T) {
+	got, err := codec.For[readsItself]().Keep([]byte(`{"Cents":200}`), []byte(`{"Euros":1,"X":1}`))
+	if string(got) != `{"Cents":200,"X":1}` || err != nil {
+		t.Errorf("got %s, %v", got, err)
+	}
+}

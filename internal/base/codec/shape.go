@@ -11,12 +11,13 @@ import (
 )
 
 // A shape says what a type takes of JSON, at every depth. It is nil if encoding/json reports all that the type cannot
-// take, or if the type unmarshals itself.
+// take, or if the type unmarshals itself and has no fields to compare with.
 type shape struct {
 	isStruct bool
 	fields   []shapeField   // of a struct, in the order in which they are written
 	byName   map[string]int // indices into fields
 	dropped  []string       // names that the struct ignores on purpose
+	decoder  reflect.Type   // the struct, if it unmarshals itself; see consumed.go
 
 	elem     *shape // of a slice, array or map
 	elemType reflect.Type
@@ -38,6 +39,8 @@ type shapePlanner struct {
 	planned     map[reflect.Type]*shape
 	hasFormer   bool
 	mayLookZero bool
+	mayOmit     bool
+	hasDecoders bool
 	hasOneofs   bool
 	faults      []error
 }
@@ -46,7 +49,8 @@ type shapePlanner struct {
 func (ti *typeInfo) planShape() error {
 	p := shapePlanner{planned: map[reflect.Type]*shape{}}
 	ti.shape = p.plan(ti.typ)
-	ti.hasFormerNames, ti.needsSetMarks, ti.hasOneofs = p.hasFormer, p.mayLookZero, p.hasOneofs
+	ti.hasFormerNames, ti.needsSetMarks, ti.mayOmit, ti.hasOneofs = p.hasFormer, p.mayLookZero, p.mayOmit || p.hasOneofs, p.hasOneofs
+	ti.hasDecoders = p.hasDecoders
 	return errors.Join(p.faults...)
 }
 
@@ -55,11 +59,18 @@ func (p *shapePlanner) plan(t reflect.Type) *shape {
 		return s
 	}
 	p.planned[t] = nil
-	if userjson.Unmarshals(pointerTo(t)) || userjson.TakesAnyName(t) {
+	if userjson.TakesAnyName(t) {
 		return nil
 	}
 
 	s := &shape{}
+	if t.Kind() != reflect.Pointer && userjson.Unmarshals(reflect.PointerTo(t)) {
+		if t.Kind() != reflect.Struct || len(userjson.FieldsInOrder(t)) == 0 {
+			return nil
+		}
+		s.decoder, p.hasDecoders = t, true
+	}
+
 	switch t.Kind() {
 	case reflect.Pointer:
 		delete(p.planned, t) // a field of the target may have this type, and must get the target's shape
@@ -101,6 +112,7 @@ func (p *shapePlanner) planStruct(s *shape, t reflect.Type) {
 	for i, f := range userjson.FieldsInOrder(t) {
 		s.byName[f.Name] = i
 		p.mayLookZero = p.mayLookZero || mayLookZero(f.Type)
+		p.mayOmit = p.mayOmit || f.MayOmit || t.Field(f.Index[0]).Anonymous // an embedded pointer may be nil
 		s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type)})
 	}
 	p.readTags(s, t, t, nil)
@@ -169,6 +181,14 @@ func (s *shape) field(name string) *shapeField {
 		}
 	}
 	return nil
+}
+
+// indexAt returns the index of the field that has exactly the name of the member at a cursor.
+func (s *shape) indexAt(c *cursor) (index int, ok bool) {
+	if index, ok = s.byName[string(c.rawName())]; !ok {
+		index, ok = s.byName[c.name()]
+	}
+	return index, ok
 }
 
 // formerField returns the field that once had a name, or nil.

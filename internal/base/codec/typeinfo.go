@@ -46,6 +46,7 @@ type typeInfo struct {
 	loss      *lossCheck // nil if no value can lose a part
 	risks     lossRisks
 	roundTrip bool // see ForRoundTrip
+	isEntry   bool // see ForEntries
 
 	known     knownFields // nil unless the type is a struct that JSON writes by its fields, or points to one
 	unknownAt []int       // the index of its UnknownFields; nil if it has none
@@ -53,6 +54,8 @@ type typeInfo struct {
 	shape          *shape // nil unless the type reads names from JSON
 	hasFormerNames bool   // a field in shape has the option "was"
 	needsSetMarks  bool   // a field in shape may look zero although it is set
+	mayOmit        bool   // a field in shape may be missing from what the type writes
+	hasDecoders    bool   // a struct in shape has UnmarshalJSON
 	hasOneofs      bool   // see oneof.go
 }
 

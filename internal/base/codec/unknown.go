@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"encoding/json"
 	"reflect"
 
 	"github.com/distgear/distgear/internal/base/userjson"
@@ -124,23 +123,23 @@ func (k knownFields) member(name string) (f knownField, ok bool) {
 
 // unknownIn returns the unknown part of a JSON object.
 func (k knownFields) unknownIn(object []byte) UnknownFields {
-	var unknown []byte
-	eachMember(object, func(name string, value []byte) {
-		if f, ok := k.member(name); ok {
+	var unknown []jsonMember
+	for _, m := range membersOf(object) {
+		if f, ok := k.member(m.name); ok {
 			if f.inner == nil {
-				return
+				continue
 			}
-			value = []byte(f.inner.unknownIn(value))
+			m.value = []byte(f.inner.unknownIn(m.value))
 		}
-		if len(value) > 0 {
-			unknown = appendMember(unknown, name, value)
+		if m.key != nil && len(m.value) > 0 {
+			unknown = append(unknown, m)
 		}
-	})
+	}
 
 	if unknown == nil {
 		return ""
 	}
-	return UnknownFields(append(unknown, '}'))
+	return UnknownFields(joinMembers(unknown, '{', '}'))
 }
 
 // merge returns a JSON object with an unknown part added.
@@ -149,43 +148,16 @@ func (k knownFields) merge(object, unknown []byte) []byte {
 		return object
 	}
 
-	var merged []byte
-	eachMember(object, func(name string, value []byte) {
-		eachMember(unknown, func(unknownName string, inner []byte) {
-			if f := k[name]; f.inner != nil && f.Matches(unknownName) {
-				value = f.inner.merge(value, inner)
-			}
-		})
-		merged = appendMember(merged, name, value)
-	})
-	eachMember(unknown, func(name string, value []byte) {
-		if _, ok := k.member(name); !ok {
-			merged = appendMember(merged, name, value)
-		}
-	})
-
-	if merged == nil {
-		return object
-	}
-	return append(merged, '}')
-}
-
-// appendMember appends a member to an object that is not closed yet, or begins one.
-func appendMember(object []byte, name string, value []byte) []byte {
-	separator := byte(',')
-	if len(object) == 0 {
-		separator = '{'
-	}
-	quoted, _ := json.Marshal(name) // a string is always encoded
-	return append(append(append(append(object, separator), quoted...), ':'), value...)
-}
-
-// eachMember calls f for the members of a JSON object, in their order. It ignores other values. The values share the
-// memory of object.
-func eachMember(object []byte, f func(name string, value []byte)) {
-	for at, value := range parts(object, 0) {
-		if at.isObject {
-			f(at.name(), value)
+	merged := membersOf(object)
+	for _, m := range membersOf(unknown) {
+		f, isKnown := k.member(m.name)
+		if !isKnown {
+			merged = append(merged, m)
+		} else if i := indexOfName(merged, f.Name); i >= 0 {
+			merged[i].value = f.inner.merge(merged[i].value, m.value)
+		} else if f.Type.Kind() == reflect.Struct { // omitzero has omitted it, but it cannot be removed
+			merged = append(merged, m)
 		}
 	}
+	return joinMembers(merged, '{', '}')
 }

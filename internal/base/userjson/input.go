@@ -24,6 +24,13 @@ const (
 	// markFitted is markLenient for an input of which a handler has known all names.
 	markFitted = markLenient + "\t\r\t"
 
+	// markChecked is markFitted for an input that is followed by the marks of the names that the handler has ignored.
+	// Release 0.5.0 does not know those marks, and reads it as markLenient.
+	markChecked = markLenient + "\t\t\r\t"
+
+	// markWaived is markLenient for an input whose sender has asked that all unknown fields be ignored.
+	markWaived = markLenient + "\t \r\t"
+
 	// UntypedMark is for JSON that a program has passed on without a type. It asks for no checks: the receiver removes
 	// it, and decodes the rest as it does any value. Versions that do not know it read it as markLenient.
 	UntypedMark = markLenient + " \r\t"
@@ -48,11 +55,29 @@ func SpellCheckedInput(data []byte) (json.RawMessage, error) {
 	return markInput(data, markSpellChecked)
 }
 
-// FittedInput is a lenient Input of which a handler has known all names. A later reader that lacks one has changed.
-func FittedInput(data []byte) (json.RawMessage, error) { return markInput(data, markFitted) }
+// FittedInput is a lenient Input of which a handler has known all names, except those that have a mark in ignored (see
+// codec.MarksOfIgnored). A later reader that lacks another has changed.
+func FittedInput(data []byte, ignored string) (json.RawMessage, error) {
+	if ignored == "" {
+		return markInput(data, markFitted)
+	}
+	input, err := markInput(data, markChecked)
+	if err != nil {
+		return nil, err
+	}
+	return append(input, ignored...), nil
+}
 
 // HasFitted reports whether text was made by FittedInput.
-func HasFitted(text []byte) bool { return bytes.HasPrefix(text, []byte(markFitted)) }
+func HasFitted(text []byte) bool {
+	return bytes.HasPrefix(text, []byte(markFitted)) || bytes.HasPrefix(text, []byte(markChecked))
+}
+
+// WaivedInput is a lenient Input whose first reader also ignores the names that look misspelt or renamed.
+func WaivedInput(data []byte) (json.RawMessage, error) { return markInput(data, markWaived) }
+
+// IsWaived reports whether text was made by WaivedInput.
+func IsWaived(text []byte) bool { return bytes.HasPrefix(text, []byte(markWaived)) }
 
 func markInput(data []byte, mark string) (json.RawMessage, error) {
 	text, root, err := parse(data, false)
@@ -82,7 +107,7 @@ func Unmarked(text []byte) []byte {
 		return rest
 	}
 	if IsInput(text) {
-		return bytes.TrimLeft(text, " \t\r\n")
+		return bytes.Trim(text, " \t\r\n")
 	}
 	return text
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/distgear/distgear/internal/base/spelling"
 )
@@ -36,14 +37,24 @@ func unknownFieldReason(name string, fields []Field) string {
 
 // normalizeName maps max_size, max-size and maxSize to the same string.
 func normalizeName(name string) string {
-	return strings.NewReplacer("_", "", "-", "", ".", "", " ", "").Replace(strings.ToLower(name))
+	return strings.Map(func(r rune) rune {
+		if strings.ContainsRune("_-. ", r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, name)
+}
+
+// Resembles reports whether a name looks like a misspelling of the name of a field.
+func Resembles(name, field string) bool {
+	return spelling.Distance(normalizeName(name), normalizeName(field)) <= 1+len(field)/5
 }
 
 // isMisspelt reports whether name resembles a field that the object lacks. If the object has that
 // field too, the similar name is taken to mean something else.
 func isMisspelt(name string, fields []Field, members []member) bool {
 	return slices.ContainsFunc(fields, func(f Field) bool {
-		if spelling.Distance(normalizeName(name), normalizeName(f.Name)) > 1+len(f.Name)/5 {
+		if !Resembles(name, f.Name) {
 			return false
 		}
 		return !slices.ContainsFunc(members, func(m member) bool {

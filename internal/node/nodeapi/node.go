@@ -94,9 +94,9 @@ type Node struct {
 	// ListRuns is runs.Finder.ListAfter, with the errors of distgear.Node.SearchRuns.
 	ListRuns func(ctx context.Context, q record.Query, cursor string, visit func(rec record.Run, next func() string) bool) error
 
-	// CheckInput and CheckSignal are the methods of distgear.Node. fits says that a handler knows all names in the JSON.
-	CheckInput  func(ctx context.Context, event string, in []byte, strict bool) (fits bool, err error)
-	CheckSignal func(ctx context.Context, id record.RunID, name string, v []byte, strict bool) (fits bool, err error)
+	// CheckInput and CheckSignal are the methods of distgear.Node.
+	CheckInput  func(ctx context.Context, event string, in []byte, strict bool) (Verdict, error)
+	CheckSignal func(ctx context.Context, id record.RunID, name string, v []byte, strict bool) (Verdict, error)
 
 	// Waiters pools the waiters of locks. Each node has its own pool, because channels cannot cross
 	// the bubbles of testing/synctest.

@@ -106,6 +106,7 @@ type MapOp struct {
 	Verb     proto.Verb
 	Keep     bool   // keep what is read in the near cache
 	NoResult bool   // the caller does not need the value in the answer
+	HasRead  bool   // the caller has decoded the entry at Rev, on this node
 	Rev      uint64 // the revision that the entry must have, if the operation compares it
 	TTL      int64  // in milliseconds, plus machine.Keep for the option KeepTTL
 }

@@ -11,7 +11,13 @@ import (
 
 // A node may read a value with fields that its type lacks, change it, and store it. Those fields must stay, but a Go value
 // does not say where it was read. So once a node has read such a value, each of its writes of that type looks at the
-// entry that it replaces. Until then, writes cost no read.
+// entry that it replaces. Until then, writes cost no read, unless they name a revision: another node, or an earlier
+// process, may have read that.
+
+// mustKeep reports whether a write must look at the entry that it replaces.
+func (c *valueCodec[V]) mustKeep(namesRevision bool) bool {
+	return c.readUnknown.Load() || namesRevision && c.codec.HasFields()
+}
 
 // keep returns a payload with the fields of an earlier one that the type lacks.
 func (c *valueCodec[V]) keep(next, earlier []byte) ([]byte, error) {
@@ -71,21 +77,66 @@ func (m *Map[K, V]) send(ctx context.Context, op *MapOp, key K, payload []byte) 
 	return m.Core.cluster.perform(ctx, op, call)
 }
 
-// storeKeeping sets the value of an entry in a transaction, with the unknown fields of the value that it replaces.
-func (c *valueCodec[V]) storeKeeping(tx *Tx, p *mapPart, e *txEntry, v V) error {
-	wasRequired, required := e.read, e.rev
-	if !p.load(tx, e) {
-		return tx.err
-	}
-	if wasRequired && e.rev != required {
-		return e.conflict(c.m)
+// extraReadAttempts is how often a transaction is tried at least if it has a condition that its caller has not asked for.
+const extraReadAttempts = 10
+
+// payloadIn returns the value of an entry as a transaction sees it, or nil.
+func (p *mapPart) payloadIn(tx *Tx, e *txEntry) ([]byte, error) {
+	wasRequired, required := e.read && !e.known, e.rev
+	if wasRequired {
+		if required == 0 {
+			return nil, nil
+		}
+		if near := p.m.ifValid(p.m.cluster.nearAt(e.key)); near != nil && near.rev == required {
+			return near.encoded, nil
+		}
 	}
 
-	var earlier []byte
-	if e.changed {
-		earlier = e.call.sentValue
-	} else if e.exists {
-		earlier = e.loaded.encoded
+	tx.readsExtra = tx.readsExtra || !e.read && !e.known
+	switch {
+	case !p.load(tx, e):
+		return nil, tx.err
+	case wasRequired && e.rev != required:
+		return nil, e.conflict(p.m)
+	case e.changed:
+		return e.call.sentValue, nil
+	case e.exists:
+		return e.loaded.encoded, nil
+	}
+	return nil, nil
+}
+
+// A txMove detects a transaction that may move a value to another key, without the fields that its type lacks.
+type txMove struct {
+	refusal error // of a deleted value that has such fields
+	stores  bool  // the transaction stores a value of a type that lacks some
+}
+
+// checkDelete returns an error if a transaction that deletes an entry may be moving its value.
+func (c *valueCodec[V]) checkDelete(tx *Tx, p *mapPart, e *txEntry) error {
+	earlier, err := p.payloadIn(tx, e)
+	if err != nil {
+		return err
+	}
+
+	if _, change := c.codec.Read(earlier); change.DecodeError() == nil && change.Refusal() != nil {
+		tx.move.refusal = fmt.Errorf("%w: the transaction deletes a value of map %q and stores another, as if to move it (embed shared.Unknown for that), but %w",
+			ErrInvalid, c.m.Name, change.Refusal())
+	}
+	if tx.move.stores {
+		return tx.move.refusal
+	}
+	return nil
+}
+
+// storeKeeping sets the value of an entry in a transaction, with the unknown fields of the value that it replaces.
+func (c *valueCodec[V]) storeKeeping(tx *Tx, p *mapPart, e *txEntry, v V) error {
+	if tx.move.stores = tx.move.stores || c.readUnknown.Load(); tx.move.stores && tx.move.refusal != nil {
+		return tx.move.refusal
+	}
+	earlier, err := p.payloadIn(tx, e)
+	if err != nil {
+		return err
 	}
 
 	next, err := c.codec.Append(nil, v)

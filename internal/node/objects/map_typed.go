@@ -28,7 +28,7 @@ func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 		m := &Map[K, V]{Core: core}
 		m.keys.codec = codec.For[K]()
 		m.keys.rules = newKeyRules(core.keyType, m.keys.codec.EncodeFault())
-		m.values.m, m.values.codec = core, codec.ForRoundTrip[V]()
+		m.values.m, m.values.codec = core, codec.ForEntries[V]()
 		m.values.sharesDecoded = m.values.codec.Copies()
 		readUnknown, _ := h.Node.ReadUnknown.LoadOrStore(core.valueType, new(atomic.Bool))
 		m.values.readUnknown = readUnknown.(*atomic.Bool)
@@ -109,7 +109,8 @@ func (m *Map[K, V]) Call(ctx context.Context, op MapOp, key K, value V) (a MapAn
 }
 
 func (m *Map[K, V]) callHub(ctx context.Context, op *MapOp, key K, value V) (a MapAnswer, found foundValue, err error) {
-	if replaces := op.Verb == proto.VerbMapStore || op.Verb == proto.VerbMapCompareAndSwap && op.Rev != 0; replaces && m.values.readUnknown.Load() {
+	swaps := op.Verb == proto.VerbMapCompareAndSwap && op.Rev != 0
+	if (swaps || op.Verb == proto.VerbMapStore) && m.values.mustKeep(swaps && !op.HasRead) {
 		return m.replaceKeeping(ctx, op, key, value)
 	}
 

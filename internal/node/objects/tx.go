@@ -81,6 +81,9 @@ type Tx struct {
 	changes   bool   // there is something to commit
 	number    uint64 // of its reservations in tuple spaces; 0: it has made none
 
+	move       txMove
+	readsExtra bool // it has read an entry only to keep its unknown fields
+
 	// These are kept when the Tx is reused.
 	room  [4]txPart // beyond parts, it has those of the last use
 	steps steps
@@ -232,7 +235,7 @@ func (t *Transactions) Run(ctx context.Context, attempts int, mayWait bool, f fu
 			}
 			return err
 		default:
-			if overtaken++; overtaken >= attempts {
+			if overtaken++; overtaken >= attempts && (!tx.readsExtra || overtaken >= extraReadAttempts) {
 				conflict.Attempts = overtaken
 				return conflict
 			}
@@ -256,7 +259,7 @@ func (t *Transactions) recycle(tx *Tx) {
 	}
 	tx.steps.reset()
 	tx.ctx, tx.parts, tx.reads, tx.number = nil, nil, 0, 0
-	tx.farReads, tx.unchecked, tx.changes = false, false, false
+	tx.farReads, tx.unchecked, tx.changes, tx.readsExtra, tx.move = false, false, false, false, txMove{}
 	t.spare.Put(tx)
 }
 

@@ -153,7 +153,7 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 		} else {
 			e.value = newCell(v)
 		}
-	} else if m.values.readUnknown.Load() {
+	} else if m.values.mustKeep(e.read && !e.known) {
 		err = m.values.storeKeeping(tx, p, e, v)
 	} else if e.call.sentValue, err = m.values.codec.Append(e.call.sentValue[:0], v); err != nil {
 		err = fmt.Errorf("%w: a value of map %q: %w", ErrInvalid, m.Core.Name, err)
@@ -167,7 +167,16 @@ func (m *Map[K, V]) StoreIn(tx *Tx, key K, v V, ttl int64) {
 
 // DeleteIn deletes the entry of a key in a transaction.
 func (m *Map[K, V]) DeleteIn(tx *Tx, key K) {
-	if _, e := m.keys.txEntry(tx, m.Core, key); e != nil {
-		e.noteDelete(tx)
+	p, e := m.keys.txEntry(tx, m.Core, key)
+	if e == nil {
+		return
 	}
+
+	if m.Core.alone == nil && m.values.readUnknown.Load() {
+		if err := m.values.checkDelete(tx, p, e); err != nil {
+			_ = tx.Fail(err)
+			return
+		}
+	}
+	e.noteDelete(tx)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/transport"
@@ -21,7 +20,6 @@ type stepMisfit struct {
 	undo      bool
 	refusedBy []transport.ID
 	message   string // of the last refusal
-	unchecked bool   // the command asks the worker to take its values as they are
 }
 
 // passOnMisfit handles the report of a worker that has refused a command, and calls try at once. It returns false for
@@ -68,10 +66,6 @@ func (d *drive) avoidMisfits(i int, undo bool, at membership.Place) (membership.
 	if ds == nil { // the step fails as any does that all workers refuse
 		return at, true
 	}
-	if ds.predatesValueChecks() && !m.unchecked { // its programs may always have had different types
-		m.unchecked, m.refusedBy = true, nil
-		return at, true
-	}
 
 	// Other nodes that handle the event have the same workers, so the run is not passed on to them.
 	_ = ds.releaseLease(&journal.Release{Reason: journal.Parked, Text: fault.Clip(fmt.Sprintf("%s %s: %s", journal.NoWorkerFits, s.Name, m.message))})
@@ -82,18 +76,4 @@ func (d *drive) avoidMisfits(i int, undo bool, at membership.Place) (membership.
 		})
 	}
 	return at, false
-}
-
-// waiveChecks changes d.cmd, the command of an attempt, if its worker is to take the values as they are.
-func (d *drive) waiveChecks(a *attempt) {
-	if m := d.steps[a.step].misfit; m == nil || !m.unchecked || m.undo != a.undo {
-		return
-	}
-
-	if !a.undo {
-		d.cmd.Input = codec.AsMistake(d.cmd.Input)
-	} else if u, err := wire.ParseUndo(d.cmd.Input); err == nil {
-		u.In, u.Out = codec.AsCallers(u.In), codec.AsCallers(u.Out)
-		d.cmd.Input = wire.AppendUndo(nil, &u)
-	}
 }

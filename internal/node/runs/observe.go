@@ -75,7 +75,6 @@ func (d *drive) ensurePlanSpan() observe.Span {
 // sendAttempt sends d.cmd as an attempt that must start before begin.
 func (d *drive) sendAttempt(a *attempt, begin time.Time) (SentCommand, error) {
 	d.cmd.Ticket = d.ticketOf(int(a.step))
-	d.waiveChecks(a)
 	if d.trace != nil {
 		d.startAttemptSpan(a)
 	}

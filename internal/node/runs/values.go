@@ -18,12 +18,12 @@ import (
 // This file decides what a handler gets when it reads a stored value whose type may have changed. Package codec says
 // whether the value fits. If it does not, the run is parked, unless the value is known to be a caller's mistake:
 //
-//   - JSON that no type of the program has written (codec.IsCallers) is taken as it is by its first reader: extra and
-//     missing fields are normal, and a fault is an error. The journal records what that reader found, and later
-//     readers are judged by what has changed since. If the value has fitted a handler's type when it was sent, its
-//     first reader is judged too.
-//   - A new signal of another kind than its type, such as text for a struct, is more likely a mistake than a change,
-//     and one sender must not stop a run that skips bad signals. The handler gets an error, which is doubtful.
+//   - JSON that no type of the program has written (codec.IsCallers) may have extra fields and lack others. Its first
+//     reader refuses only the names that look misspelt or renamed, and JSON that it cannot decode is an error. The journal
+//     records what that reader found, and later readers are judged by what has changed since. If the value has fitted a
+//     handler's type when it was sent, its first reader is judged as a later one.
+//   - A new signal of another kind than its type, such as text for a struct, or with such a name, is more likely a mistake
+//     than a change, and one sender must not stop a run that skips bad signals. The handler gets an error, which is doubtful.
 //
 // A handler that fails with a doubtful error is parked, since the type may have changed after all.
 
@@ -77,50 +77,47 @@ func (ds *durableState) judgeValue(v *StoredValue) (reason string, err error) {
 		}
 	}
 
-	if isCallers && !wasRead && (!codec.HasFitted(v.Data) || v.Change.Misfit(nil) == nil) {
-		if err = v.Change.DecodeError(); err != nil {
-			record(refusedReading)
-		} else {
-			record(strings.Join(codec.Differences(v.Type, v.Data), "\n"))
-		}
-		return "", err
+	isUnchecked, wasRefused := isCallers && !codec.HasFitted(v.Data), string(first) == refusedReading
+	var accepted []string
+	if wasRead && !wasRefused {
+		accepted = strings.Split(string(first), "\n")
 	}
 
-	misfit := v.Change.Misfit(strings.Split(string(first), "\n"))
-	if misfit == nil {
+	misfit := v.Change.Misfit(accepted)
+	switch {
+	case misfit == nil:
+		if isCallers && !wasRead {
+			record(strings.Join(codec.Differences(v.Type, v.Data), "\n"))
+		}
 		return "", nil
+	case isUnchecked && !wasRead && v.Change.Err != nil:
+		record(refusedReading)
+		return "", v.Change.Err
 	}
+
 	reason = fault.Clip(fmt.Sprintf("%.120s %v", v.What, misfit))
 	if err = v.Change.DecodeError(); err == nil {
 		err = errors.New(reason)
 	}
 
 	switch {
-	case string(first) == refusedReading && isCallers:
+	case wasRefused && isCallers && v.Change.Err != nil:
 		return "", err
-	case string(first) == refusedReading:
+	case wasRefused:
 	case wasRead:
 		return reason, err
-	case ds.predatesValueChecks():
-		// An unchanged handler may have lived with this value all along, and must get what it got before.
-		if err = v.Change.DecodeError(); err == nil || !v.Replayed {
-			return "", err
-		}
+	case v.Replayed && v.Change.Err != nil && ds.resumed && !ds.past.WasExact():
+		// The releases before 0.5.0 have recorded no refusals, and an unchanged handler must get the error that it got.
 	case v.IsSignal && ds.isAdoptedAfter(reason):
 		record(refusedReading)
 		return "", err
-	case v.IsSignal && !v.Replayed && !isCallers && v.Change.OtherKind:
+	case v.IsSignal && !v.Replayed && (isUnchecked || !isCallers && v.Change.OtherKind):
 		record(refusedReading)
 	default:
 		return reason, err
 	}
 	return "", &doubtfulError{err, ds.run, reason}
 }
-
-// PredatesValueChecks reports whether a release that did not check stored values has begun the journal of a durable run.
-func (r *Run) PredatesValueChecks() bool { return r.durable.predatesValueChecks() }
-
-func (ds *durableState) predatesValueChecks() bool { return ds.resumed && !ds.past.WasExact() }
 
 // takeBegunEarlier takes runlog.BegunEarlier, and begins the journal as the earlier release would have.
 func (ds *durableState) takeBegunEarlier() {

@@ -12,24 +12,26 @@ import (
 	"github.com/distgear/distgear/internal/base/userjson"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // kindCheckInput asks a node whether an event accepts an input. The request is the event's name, a
 // zero byte, 's' if the check is strict or '-' if not, and the JSON.
 const kindCheckInput = "_input"
 
-// CheckInput implements distgear.Node.CheckInput. fits says that a handler knows all names in the input.
-func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, strict bool) (fits bool, _ error) {
+// CheckInput implements distgear.Node.CheckInput.
+func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, strict bool) (none nodeapi.Verdict, _ error) {
 	at, err := c.Placement.FindEvent(event, "", true)
 	if err != nil {
-		return false, nil // the raise will report it
+		return none, nil // the raise will report it
 	}
 	if at.Life == c.Host.Here.Life {
-		return c.checkInputHere(event, in, strict)
+		reply, err := c.checkInputHere(event, in, strict)
+		return verdictOf(reply), err
 	}
 
 	if err := c.Node.CheckPlain(event); err != nil {
-		return false, err
+		return none, err
 	}
 
 	how := byte('-')
@@ -38,7 +40,7 @@ func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, stric
 	}
 	question := append(append([]byte(event), 0, how), in...)
 	if len(question) > wire.MaxPayload {
-		return false, nil
+		return none, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -47,10 +49,10 @@ func (c *Checker) CheckInput(ctx context.Context, event string, in []byte, stric
 	if err == nil {
 		err = c.Host.ReportError(rep, at.Node, event)
 	}
-	if !errors.Is(err, fault.ErrInvalid) { // a node of an earlier version does not know the kind
-		return string(rep.Payload) == fitsReply, nil
+	if !errors.Is(err, fault.ErrInvalid) {
+		return verdictOf(string(rep.Payload)), nil
 	}
-	return false, err
+	return none, err
 }
 
 // serveCheckInput serves kindCheckInput.
@@ -60,27 +62,25 @@ func (c *Checker) serveCheckInput(_ context.Context, _ cluster.NodeName, w *wire
 		return nil, fmt.Errorf("%w: a question about the input of no event", fault.ErrNoNode)
 	}
 
-	if fits, err := c.checkInputHere(string(event), in[1:], in[0] == 's'); !fits {
-		return nil, err
-	}
-	return []byte(fitsReply), nil
+	reply, err := c.checkInputHere(string(event), in[1:], in[0] == 's')
+	return []byte(reply), err
 }
 
-// checkInputHere checks an input against this node's handler.
-func (c *Checker) checkInputHere(event string, in []byte, strict bool) (fits bool, _ error) {
+// checkInputHere checks an input against this node's handler, and returns the reply.
+func (c *Checker) checkInputHere(event string, in []byte, strict bool) (reply string, _ error) {
 	t := c.InputType(event)
 	if t == nil {
-		return false, nil
+		return "", nil
 	}
 
 	written, err := userjson.Input(in, false)
 	if err != nil {
-		return false, fmt.Errorf("%w: input of event %s: %w", fault.ErrInvalid, event, err)
+		return "", fmt.Errorf("%w: input of event %s: %w", fault.ErrInvalid, event, err)
 	}
-	if fits, err = checkWritten(t, written, strict); err != nil {
-		return false, fault.UndecodableInput("event", event, t, payloadOf(written), err)
+	if reply, err = checkWritten(t, written, strict); err != nil {
+		return "", fault.UndecodableInput("event", event, t, payloadOf(written), err)
 	}
-	return fits, nil
+	return reply, nil
 }
 
 // MarkWrongInput returns the payload of an input of the type t, as a caller's mistake if this node's own handler of the

@@ -15,11 +15,12 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 )
 
 // kindCheckSignal asks a node whether an event's handler accepts the value of a signal. The request
-// is a SignalQuestion in JSON. The reply is empty if the handler has not waited for that signal
+// is a SignalQuestion in JSON. The reply is empty if the handler has not decoded such a signal
 // there.
 const kindCheckSignal = "_signal"
 
@@ -31,16 +32,16 @@ type SignalQuestion struct {
 	Strict bool
 }
 
-// CheckSignal implements distgear.Node.CheckSignal. fits says that a handler knows all names in the value.
-func (c *Checker) CheckSignal(ctx context.Context, q *SignalQuestion) (fits bool, _ error) {
-	if reply, err := c.checkSignalHere(q); reply != "" {
-		return reply == fitsReply, err
+// CheckSignal implements distgear.Node.CheckSignal.
+func (c *Checker) CheckSignal(ctx context.Context, q *SignalQuestion) (none nodeapi.Verdict, _ error) {
+	if reply, err := c.checkSignalHere(q); reply != "" || err != nil {
+		return verdictOf(reply), err
 	}
 
 	// Ask the other nodes that handle the event, until one knows the type.
 	question, _ := json.Marshal(q) // cannot fail
 	if len(question) > wire.MaxPayload {
-		return false, nil
+		return none, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -56,13 +57,13 @@ func (c *Checker) CheckSignal(ctx context.Context, q *SignalQuestion) (fits bool
 			err = c.Host.ReportError(rep, at.Node, q.Event)
 		}
 		if errors.Is(err, fault.ErrInvalid) {
-			return false, err
+			return none, err
 		}
 		if err == nil && len(rep.Payload) > 0 || ctx.Err() != nil {
-			return string(rep.Payload) == fitsReply, nil
+			return verdictOf(string(rep.Payload)), nil
 		}
 	}
-	return false, nil
+	return none, nil
 }
 
 // serveCheckSignal serves kindCheckSignal.
@@ -76,8 +77,8 @@ func (c *Checker) serveCheckSignal(_ context.Context, _ cluster.NodeName, w *wir
 	return []byte(reply), err
 }
 
-// checkSignalHere checks a value against the type of its signal. The reply is empty if no handler has waited for
-// that signal on this node.
+// checkSignalHere checks a value against the type of its signal. The reply is empty if no handler has decoded
+// such a signal on this node.
 func (c *Checker) checkSignalHere(q *SignalQuestion) (reply string, _ error) {
 	readers := c.signals.readersOf(q.Signal)
 	i := slices.IndexFunc(readers, func(r signalReader) bool { return r.event == q.Event })
@@ -86,18 +87,13 @@ func (c *Checker) checkSignalHere(q *SignalQuestion) (reply string, _ error) {
 	}
 
 	written, err := userjson.Input(q.Value, false)
-	fits := false
 	if err == nil {
-		fits, err = checkWritten(readers[i].typ, written, q.Strict)
-	}
-
-	if fits {
-		return fitsReply, nil
+		reply, err = checkWritten(readers[i].typ, written, q.Strict)
 	}
 	if err != nil {
-		err = fmt.Errorf("%w: signal %s of event %s: %w", fault.ErrInvalid, q.Signal, q.Event, err)
+		return "", fmt.Errorf("%w: signal %s of event %s: %w", fault.ErrInvalid, q.Signal, q.Event, err)
 	}
-	return "known", err
+	return reply, nil
 }
 
 // MarkWrongSignal is MarkWrongInput for the payload of a signal's value v. The sender does not know the run's event, so

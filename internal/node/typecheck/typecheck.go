@@ -1,7 +1,7 @@
 // Package typecheck judges values by the Go types of an event's handler. Only a node that handles the event knows
 // these types, so the others ask it.
 //
-//	fits, err := checker.CheckInput(ctx, "order", typedByHand, true)
+//	verdict, err := checker.CheckInput(ctx, "order", typedByHand, true)
 //	same := checker.SameInput(ctx, "order", raisersType, stored, raised)
 //
 // # Failures
@@ -18,8 +18,10 @@ package typecheck
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/codec"
@@ -53,26 +55,42 @@ func (c *Checker) AddHandlers(builtin map[string]runs.QueryHandler) {
 	builtin[kindCheckSignal] = c.serveCheckSignal
 }
 
-// fitsReply is the reply to a check of a value of which the type knows all names. Older nodes send another one, or none.
+// fitsReply begins the reply to a check that has passed. The marks of the names that the type ignores follow. Release
+// 0.5.0 sends another reply, or none, if there are such names.
 const fitsReply = "fits"
+
+// verdictOf parses the reply to a check.
+func verdictOf(reply string) nodeapi.Verdict {
+	if ignored, ok := strings.CutPrefix(reply, fitsReply); ok {
+		return nodeapi.Verdict{Fits: true, Ignored: ignored}
+	}
+	return nodeapi.Verdict{}
+}
 
 // payloadOf returns the payload of a result of userjson.Input.
 func payloadOf(written []byte) []byte { return append([]byte{codec.TagJSON}, written...) }
 
-// checkWritten decodes a result of userjson.Input into t, and reports whether t knows all its names. Unless strict is
-// set, unknown names that are not misspellings are no error: they may be meant for other readers.
-func checkWritten(t reflect.Type, written []byte, strict bool) (fits bool, _ error) {
+// checkWritten decodes a result of userjson.Input into t, and returns the reply to the check. Unless strict is set,
+// unknown names that look neither misspelt nor renamed are no error: they may be meant for other readers.
+func checkWritten(t reflect.Type, written []byte, strict bool) (reply string, _ error) {
 	err := codec.DecodeAny(payloadOf(written), reflect.New(t).Interface())
 	wrong, ok := errors.AsType[*userjson.Error](err)
 	if !ok || strict {
-		return err == nil, err
+		return fitsReply, err
 	}
 
 	faults := slices.DeleteFunc(slices.Clone(wrong.Faults), func(f userjson.Fault) bool { return f.Foreign })
-	if len(faults) == 0 {
-		return false, nil
+	if len(faults) > 0 {
+		return "", &codec.InputError{Err: &userjson.Error{Faults: faults}}
 	}
-	return false, &codec.InputError{Err: &userjson.Error{Faults: faults}}
+
+	// Apply the rule of a first reader now, while the sender still gets the error.
+	lenient, _ := userjson.Input(userjson.Unmarked(written), true) // it has been parsed before
+	change, _ := codec.ReadAny(payloadOf(lenient), reflect.New(t).Interface())
+	if misfit := change.Misfit(nil); misfit != nil {
+		return "", &codec.InputError{Err: fmt.Errorf("the value %w", misfit)}
+	}
+	return fitsReply + codec.MarksOfIgnored(t, payloadOf(lenient)), nil
 }
 
 // decodes reports whether a payload can be decoded into t.

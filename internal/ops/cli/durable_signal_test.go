@@ -53,10 +53,12 @@ func TestSignal_Misspelt(t *testing.T) {
 				}
 			}
 
-			// A node learns the type of a signal when a handler first decodes it.
+			// No handler has decoded such a signal yet, so its first reader refuses it. From then on the gateway does.
 			first := must.Raise(t, n, order, 0)
-			must.OK(t, n.TellRun(t.Context(), first.ID(), distgear.Signal{Name: "paid", Value: payment{1}}))
-			must.Result(t, first)
+			send(command.OK, "", string(first.ID()), "paid", `{"amuont": 3}`)
+			testkit.Eventually(t, "the run is parked", func() bool {
+				return strings.Contains(must.FindRun(t, n, first.ID()).Error, "has amuont, and the type has amount")
+			})
 
 			for id, want := range map[string]int{"right": 3, "lenient": 0} {
 				f, err := order.Raise(t.Context(), n, 0, distgear.ID(id))

@@ -1,7 +1,9 @@
 package changes
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -48,6 +50,7 @@ type trial struct {
 	sender, reader, lone *distgear.Node
 	from, to             *layout
 	dropped              map[int]bool
+	edit                 editKind
 	value                reflect.Value // a pointer
 
 	over    atomic.Bool // the stand-ins may be bound to other types
@@ -262,9 +265,22 @@ func (x *trial) throughMaps(ctx context.Context) {
 		if err == nil {
 			got, err := rewrite(key)
 			x.look(key, got, err)
+			if x.edit == removal && errors.Is(err, codec.ErrMisfit) {
+				x.t.Errorf("%s: %s by a version that only lacks a field: %v", x.name, key, err)
+			}
 			again, _, err := first.LoadLatest(ctx, key)
 			x.reread(key, again, err)
 		}
+	}
+
+	if first.Store(ctx, "from", x.sent()) == nil && shared.Atomically(ctx, x.reader, func(tx *shared.Tx) error {
+		v, _, err := second.In(tx).Load("from")
+		second.In(tx).Delete("from")
+		second.In(tx).Store("to", v)
+		return err
+	}) == nil {
+		again, _, err := first.LoadLatest(ctx, "to")
+		x.reread("move", again, err)
 	}
 }
 
@@ -313,7 +329,9 @@ func (x *trial) throughBlackboards(ctx context.Context) {
 
 	_ = board.Update(ctx, func(tx *blackboard.Tx) error {
 		h, _, err := second.Get(tx, id)
-		x.look("blackboard", h.Value, err)
+		if x.edit != recasting { // a hypothesis does not say which fields its writer has omitted
+			x.look("blackboard", h.Value, err)
+		}
 		h.Belief = 1
 		second.Change(tx, h)
 		return err
@@ -332,6 +350,19 @@ func (x *trial) throughCodec(context.Context) {
 	if errors.Join(err, codec.DecodeAny(data, got.Interface())) == nil {
 		x.compare("struct", got.Interface(), x.to, x.dropped)
 	}
+	if err != nil || len(data) == 0 || x.edit != renaming && x.from != x.to {
+		return
+	}
+
+	// A caller and release 0.5.0 write no marks, and a renamed field is noticed all the same.
+	var plain bytes.Buffer
+	plain.WriteByte(codec.TagJSON)
+	must.OK(x.t, json.Compact(&plain, data[1:]))
+	for carrier, payload := range map[string][]byte{"unmarked": plain.Bytes(), "caller": codec.AsCallers(plain.Bytes())} {
+		if codec.DecodeAny(payload, got.Interface()) == nil {
+			x.compare(carrier, got.Interface(), x.to, x.dropped)
+		}
+	}
 }
 
 // draw sets the types and the value of a trial.
@@ -345,14 +376,14 @@ func (x *trial) draw(g *generator) {
 		x.to = g.edit(x.from, x.dropped)
 	}
 
-	x.value = reflect.New(x.from.goType())
+	x.edit, x.value = g.lastEdit, reflect.New(x.from.goType())
 	g.fill(x.value.Elem(), x.from)
 	bind[written](x.from.goType())
 	bind[read](x.to.goType())
 }
 
 func TestGenerated_ValuesArriveWholeOrAreRefused(t *testing.T) {
-	const carriers, perCluster = 28, 25
+	const carriers, perCluster = 31, 25
 	seed, trials, arrivals := testkit.Seed(t), testkit.Sized(perCluster, 10_000), map[string]int{}
 
 	for begin := 0; begin < trials; begin += perCluster {

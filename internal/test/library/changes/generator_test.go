@@ -44,8 +44,19 @@ var (
 type generator struct {
 	*rand.Rand
 
-	lastID int
+	lastID   int
+	lastEdit editKind
 }
+
+// An editKind is a change of a type for which some carriers promise more or less than for others.
+type editKind int
+
+const (
+	otherEdit editKind = iota
+	removal
+	renaming
+	recasting // a field is renamed, retyped and made optional
+)
 
 func pick[T any](g *generator, from ...T) T { return from[g.IntN(len(from))] }
 
@@ -120,16 +131,19 @@ func (g *generator) editFields(fields []field, dropped map[int]bool) []field {
 	f := &fields[i]
 	isPlain := f.tag == "" && !f.embedded && f.name[0] == 'F'
 
-	switch n := g.IntN(8); {
+	switch n := g.IntN(9); {
 	case n == 0:
 		return append(fields, g.field(1))
 	case n == 1 && len(fields) > 1:
+		g.lastEdit = removal
 		return slices.Delete(fields, i, i+1)
 	case n == 2 && isPlain:
 		dropped[f.id] = true
 		*f = field{name: "_", tag: fmt.Sprintf(`distgear:"dropped=%s"`, f.name), layout: &layout{kind: reflect.Struct}}
 	case n == 3 && isPlain:
-		f.name += "x"
+		f.name, g.lastEdit = f.name+pick(g, "x", "renamed"), renaming
+	case n == 5 && isPlain:
+		f.name, f.tag, f.layout, g.lastEdit = f.name+"x", pick(g, `json:",omitempty"`, `json:",omitzero"`), pick(g, f.layout, g.layout(1)), recasting
 	case n == 4 && isPlain:
 		f.name, f.tag = f.name+"x", fmt.Sprintf(`distgear:"was=%s"`, f.name)
 	default:

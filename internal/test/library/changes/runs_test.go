@@ -268,16 +268,97 @@ func TestCallers_ExtraAndMissingFields(t *testing.T) {
 	}
 }
 
-// JSON that has fitted its type at the gateway is protected before a handler has read it.
-func TestCallers_RenamedAfterTheGateway(t *testing.T) {
-	post := func(s *site, path, body string) {
-		r, w := httptest.NewRequest(http.MethodPost, "http://127.0.0.1"+path, strings.NewReader(body)), httptest.NewRecorder()
-		r.Header.Set("Content-Type", "application/json")
-		if gateway.New(s.hub, gateway.Config{}).ServeHTTP(w, r); w.Code >= http.StatusMultipleChoices {
-			s.t.Fatalf("%s: %d %s", path, w.Code, w.Body)
-		}
+func (s *site) request(path, body string) *httptest.ResponseRecorder {
+	r, w := httptest.NewRequest(http.MethodPost, "http://127.0.0.1"+path, strings.NewReader(body)), httptest.NewRecorder()
+	r.Header.Set("Content-Type", "application/json")
+	gateway.New(s.hub, gateway.Config{}).ServeHTTP(w, r)
+	return w
+}
+
+func post(s *site, path, body string) {
+	s.t.Helper()
+	if w := s.request(path, body); w.Code >= http.StatusMultipleChoices {
+		s.t.Fatalf("%s: %d %s", path, w.Code, w.Body)
+	}
+}
+
+// No handler has decoded such a signal before, so the gateway cannot check it.
+func TestCallers_WrongFieldOfAFirstSignal(t *testing.T) {
+	for _, c := range []struct{ query, value, parked, paid string }{
+		{"", `{"amuont": 3, "tax": 1}`, "has amuont, and the type has Amount", ""},
+		{"", `{"cents": 3, "tax": 1}`, "has cents, and the type has Amount", ""},
+		{"?strict=true", `{"amount": 3, "tax": 1, "tip": 1}`, "has tip, which the type lacks", ""},
+		{"", `{"amount": 3, "tax": 1, "tip": 1}`, "", "pay {3 1}"},
+		{"?strict=false", `{"amuont": 3, "tax": 1}`, "", "pay {0 1}"},
+	} {
+		inSite(t, func(t *testing.T, s *site) {
+			s.join(payout(s, fromSignal, price{})...)
+			must.Raise(t, s.hub, durable[struct{}]("payout", nil), struct{}{}, distgear.ID("a"))
+			post(s, "/v1/runs/a/signal"+c.query, `{"name": "price", "value": `+c.value+`}`)
+			s.signal("a", "go", nil)
+			if c.parked == "" {
+				s.await("a", record.OK)
+				s.wantEffects("reserve a", c.paid)
+				return
+			}
+
+			s.await("a", record.Parked, c.parked)
+			s.join(payout(s, fromSignal, price{})...) // it must not take the value for a known mistake, and fail the run
+			testkit.Elapse(time.Minute)
+			s.await("a", record.Parked, c.parked)
+			s.wantEffects("reserve a")
+		})
+	}
+}
+
+func TestCallers_RenamedBeforeTheFirstRead(t *testing.T) {
+	for _, from := range []source{fromDelayed, fromPending} {
+		inSite(t, func(_ *testing.T, s *site) {
+			old := beginPayout(s, from, json.RawMessage(`{"amount": 1250, "tax": 7, "trace": "x"}`))
+			bad := s.deploy(old, payout(s, from, renamed{})...)
+			s.signal("a", "go", nil)
+			s.await("a", record.Parked, "has amount, and the type has Cents instead")
+
+			s.deploy(bad, payout(s, from, declared{})...)
+			s.await("a", record.OK)
+			s.wantEffects("reserve a", "pay {1250 7}")
+		})
 	}
 
+	inSite(t, func(_ *testing.T, s *site) {
+		s.work(1, noting[renamed](s, "pay"))
+		post(s, "/v1/executors/jobs/tasks?wait=0s", `{"action": "pay", "durable": true, "input": {"amount": 1250, "tax": 7, "trace": "x"}}`)
+		testkit.Elapse(time.Minute)
+		s.wantEffects()
+
+		s.work(1, noting[declared](s, "pay"))
+		testkit.Elapse(time.Minute)
+		s.wantEffects("pay {1250 7}")
+	})
+}
+
+// The gateway records which names its check has ignored, so even an optional field cannot pass for one of them.
+func TestCallers_RenamedAfterACheckWithExtraFields(t *testing.T) {
+	type optional struct {
+		Cents int `json:",omitempty"`
+		Tax   int
+	}
+	inSite(t, func(t *testing.T, s *site) {
+		old := s.join(payout(s, fromInput, price{})...)
+		must.Equal(t, "the status for a wrong field", s.request("/v1/events/payout?wait=0s", `{"cents": 1250, "tax": 7}`).Code, http.StatusBadRequest)
+		post(s, "/v1/events/payout?id=a&delay=20s&wait=0s", `{"amount": 1250, "tax": 7, "count": 2}`)
+		bad := s.deploy(old, payout(s, fromInput, optional{})...)
+		s.await("a", record.Parked, "has amount, and the type has Cents")
+
+		s.deploy(bad, payout(s, fromInput, extended{})...)
+		s.signal("a", "go", nil)
+		s.await("a", record.OK)
+		s.wantEffects("reserve a", "pay {1250 7 0}")
+	})
+}
+
+// JSON that has fitted its type at the gateway is protected before a handler has read it.
+func TestCallers_RenamedAfterTheGateway(t *testing.T) {
 	inSite(t, func(t *testing.T, s *site) {
 		old := s.join(payout(s, fromInput, price{})...)
 		post(s, "/v1/events/payout?id=a&delay=20s&wait=0s", `{"amount": 1250.0}`)
