@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -127,6 +128,30 @@ func TestMap_KeysOfAnotherVersion(t *testing.T) {
 	testkit.Eventually(t, "the destroyed map is free", func() bool {
 		return shared.NewMap[longerKey, string](later, "longer").Store(ctx, longerKey{}, "bob") == nil
 	})
+}
+
+func TestMap_PlainKeysOfAnotherType(t *testing.T) {
+	ctx, next := t.Context(), versions(t)
+	first, later := next(distgear.Config{}), next(distgear.Config{})
+	must(t, errors.Join(
+		shared.NewMap[int, string](first, "to string").Store(ctx, 1, "ann"),
+		shared.NewMap[int, string](first, "wider").Store(ctx, 1, "ann"),
+		shared.NewMap[string, string](first, "to int").Store(ctx, "1", "ann"),
+		shared.NewMap[string, string](first, "to text").Store(ctx, "::1", "ann"),
+		shared.NewMap[seatKey, string](first, "from struct").Store(ctx, seatKey{}, "ann"),
+	))
+
+	for i, err := range []error{
+		shared.NewMap[string, string](later, "to string").Store(ctx, "1", "bob"),
+		shared.NewMap[int, string](later, "to int").Store(ctx, 1, "bob"),
+		shared.NewMap[netip.Addr, string](later, "to text").Store(ctx, netip.IPv6Loopback(), "bob"),
+		shared.NewMap[string, string](later, "from struct").Store(ctx, "a", "bob"),
+	} {
+		if !errors.Is(err, shared.ErrMismatch) {
+			t.Errorf("change %d: %v", i, err)
+		}
+	}
+	wantLoad(t, shared.NewMap[uint64, string](later, "wider"), 1, "ann", true)
 }
 
 func TestMap_OneKeyOfAnotherForm(t *testing.T) {

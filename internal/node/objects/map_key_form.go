@@ -18,12 +18,13 @@ import (
 
 const (
 	sampledKeys  = 128 // entries that a node reads to learn the form of a map's keys
+	sampledPlain = 4   // the same for keys without fields
 	sampledPages = 16  // a page may be empty although it is not the last
 
 	keyFormPrefix = "distgear:keys/" // and the name of the map
 )
 
-// A keyForm makes sure that a node writes the struct keys of a map as other programs do.
+// A keyForm makes sure that a node writes the keys of a map as other programs do.
 //
 // The hub compares keys by their bytes, and those of a struct depend on the order, names and tags of its
 // fields. A version of a program that differs in these would miss entries, store them a second time, and
@@ -35,10 +36,13 @@ const (
 //
 // A node that stores a key has done step 1 before, so each earlier key is noticed by one of the steps.
 //
+// Keys without fields differ only if their type has changed, as from int to string. For them a node takes only step 2,
+// once, so that a map costs no second object.
+//
 // Sorting the fields would give all versions one form, but not that of the keys that are stored already. A
 // stored record of the form would outlive the last entry, and refuse programs that harm nobody.
 type keyForm struct {
-	claim     *Base
+	claim     *Base         // nil if keys have no fields
 	mayOmit   bool          // the key has fields that are left out when they are zero
 	checking  chan struct{} // holds an element while a goroutine checks
 	confirmed atomic.Pointer[confirmedForm]
@@ -51,10 +55,11 @@ type confirmedForm struct {
 	strays  map[string]string // keys that are stored in another form, among others that fit, by their own form
 }
 
-// newKeyForm returns nil if keys of type t have no fields.
+// newKeyForm returns the form of keys of type t.
 func newKeyForm(h Host, mapName string, t reflect.Type) *keyForm {
+	f := &keyForm{checking: make(chan struct{}, 1)}
 	if !hasPart(t, codec.IsObject) || t.Kind() == reflect.Struct && !codec.IsObject(t) {
-		return nil
+		return f
 	}
 
 	name := keyFormPrefix + mapName
@@ -62,7 +67,6 @@ func newKeyForm(h Host, mapName string, t reflect.Type) *keyForm {
 		name = fmt.Sprintf("%s%x", keyFormPrefix, sha256.Sum256([]byte(mapName)))
 	}
 
-	f := &keyForm{checking: make(chan struct{}, 1)}
 	digest := sha256.Sum256(f.describe(nil, t))
 	f.claim = NewBase(h, ID{Kind: proto.KindWaitGroup, Name: name, Param: uint64(binary.BigEndian.Uint32(digest[:]))}, nil)
 	return f
@@ -99,8 +103,8 @@ func (f *keyForm) release() {
 	}
 }
 
-// ChecksKeys reports whether CheckKey has anything to check.
-func (m *MapCore) ChecksKeys() bool { return m.form != nil }
+// ChecksKeys reports whether CheckKey protects the locks of keys too.
+func (m *MapCore) ChecksKeys() bool { return m.form != nil && m.form.claim != nil }
 
 // CheckKey returns ErrMismatch if other programs write an encoded key with other bytes than this one. It asks
 // the hub once in each session.
@@ -125,6 +129,9 @@ func (m *MapCore) CheckKey(ctx context.Context, key []byte) error {
 // currentForm returns the result of this session's check, or nil.
 func (m *MapCore) currentForm() *confirmedForm {
 	c := m.form.confirmed.Load()
+	if m.form.claim == nil {
+		return c
+	}
 	if session, ok := m.Node.Ledger.Session(); c == nil || !ok || c.session != session {
 		return nil
 	}
@@ -140,6 +147,16 @@ func (m *MapCore) confirmForm(ctx context.Context) (*confirmedForm, error) {
 		return nil, context.Cause(ctx)
 	}
 	if c := m.currentForm(); c != nil {
+		return c, nil
+	}
+
+	if f.claim == nil {
+		strays, err := m.compareStoredKeys(ctx, sampledPlain)
+		if err != nil {
+			return nil, err
+		}
+		c := &confirmedForm{strays: strays}
+		f.confirmed.Store(c)
 		return c, nil
 	}
 
@@ -161,7 +178,7 @@ func (m *MapCore) confirmForm(ctx context.Context) (*confirmedForm, error) {
 		return nil, m.userError("use", err)
 	}
 
-	if c.strays, err = m.compareStoredKeys(ctx); err != nil {
+	if c.strays, err = m.compareStoredKeys(ctx, sampledKeys); err != nil {
 		f.claim.closeObject(c.claim)
 		f.confirmed.Store(nil)
 		return nil, err
@@ -172,10 +189,10 @@ func (m *MapCore) confirmForm(ctx context.Context) (*confirmedForm, error) {
 
 // compareStoredKeys returns an error if the first keys of the map have another form. If only some have, as
 // after a mistake over HTTP, the other entries must stay usable: then it returns those keys.
-func (m *MapCore) compareStoredKeys(ctx context.Context) (strays map[string]string, err error) {
+func (m *MapCore) compareStoredKeys(ctx context.Context, limit uint64) (strays map[string]string, err error) {
 	var sample []MapItem
 	for page, cursor := 0, uint64(0); len(sample) == 0 && page < sampledPages && (page == 0 || cursor != 0); page++ {
-		if sample, cursor, err = m.askPage(ctx, cursor, sampledKeys); err != nil {
+		if sample, cursor, err = m.askPage(ctx, cursor, limit); err != nil {
 			return nil, err
 		}
 	}
@@ -228,5 +245,5 @@ func describeMisfit(stored, own []byte) string {
 }
 
 func (m *MapCore) keyMismatch(reason string) error {
-	return fmt.Errorf("%w: map %q: %s: keep the order, names and tags of the key's fields, tag an added field with `json:\",omitzero\"`, or use a map of another name", ErrMismatch, m.Name, reason)
+	return fmt.Errorf("%w: map %q: %s: keep the key's type and the order, names and tags of its fields, tag an added field with `json:\",omitzero\"`, or use a map of another name", ErrMismatch, m.Name, reason)
 }
