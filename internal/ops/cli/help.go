@@ -533,7 +533,7 @@ The exit code is 3 if nothing matches or one of the IDs was skipped. It is 1 if 
 		short: "Send a signal to a durable run",
 		long: `Sends a signal to a durable run, with the given JSON, or with standard input for "-". The run keeps the signal until its handler receives it.
 
-If a handler has waited for this signal before, JSON with a field that it does not read is rejected, unless you pass --lenient.`,
+JSON with a field that the handler does not read is rejected, unless you pass --lenient. If no handler has decoded such a signal yet, it is sent, and parks the run.`,
 		example: `  distgear runs signal order-17 paid '{"amount": 12.50}' --id payment-9
   distgear runs signal cart-ann add '"tea"' --raise cart --wait 10s`,
 	},
