@@ -2,9 +2,14 @@ package storage_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
@@ -37,4 +42,23 @@ func TestLeave_ReportsTheContentOfAnUnstoredHub(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestLeave_TheSecondOfThreeUnstoredHubsReportsTheirContent(t *testing.T) {
+	ctx, routes := t.Context(), testkit.FreeAddrs(t, 3)
+	hosts, errs := make([]*distgear.Node, 3), make([]error, 3)
+	var joins sync.WaitGroup
+	for i, route := range routes {
+		joins.Go(func() {
+			name := distgear.NodeName(fmt.Sprint("h", i))
+			hosts[i], errs[i] = tryJoin(ctx, t, distgear.Config{Name: name, Serve: "127.0.0.1:0", Route: route, Peers: strings.Join(routes, ",")})
+		})
+	}
+	joins.Wait()
+	must.OK(t, errors.Join(errs...))
+
+	stock := shared.NewMap[string, int](hosts[1], "stock")
+	must.OK(t, errors.Join(stock.Store(ctx, "desk", 1), hosts[0].Leave(ctx)))
+	testkit.Eventually(t, "two hubs serve", func() bool { return stock.Store(ctx, "desk", 2) == nil })
+	must.Fail(t, hosts[1].Leave(ctx), distgear.ErrDropped, "--dir data")
 }

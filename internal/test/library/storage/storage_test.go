@@ -15,6 +15,7 @@ import (
 	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/hub"
+	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -269,4 +270,15 @@ func TestAlone_WithAnIdentityStandsOnlyForItself(t *testing.T) {
 		must.Fail(t, call(n, distgear.On("db-1")), distgear.ErrNoNode, "DISTGEAR_HUB")
 		must.Fail(t, call(n, distgear.Any("zone=b")), distgear.ErrNoNode, "DISTGEAR_HUB")
 	}
+}
+
+func TestDir_IsNotLeftBehindByAHubOnAnExternalNATS(t *testing.T) {
+	ctx := t.Context()
+	nats, err := broker.StartServer(broker.ServerConfig{Listen: "127.0.0.1:0", Tier: broker.Memory, Logger: testcluster.Quiet()})
+	must.OK(t, err)
+	t.Cleanup(nats.Close)
+	must.OK(t, join(ctx, t, distgear.Config{Serve: nats.URL()}).Leave(ctx)) // now NATS has a ledger
+
+	dir := fillDir(t, func(n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) })
+	must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Serve: nats.URL(), Dir: dir})), distgear.ErrInvalid, "open durable runs")
 }
