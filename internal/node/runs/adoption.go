@@ -40,6 +40,8 @@ type adoptionState struct {
 
 // noteClaim notes that the handler has made a recorded call again.
 func (p *replay) noteClaim(c *journal.Call) {
+	p.keep(c)
+
 	a := &p.adoption
 	switch {
 	case p.ds.past.IsOfChangedHandler(c):
@@ -57,6 +59,14 @@ func (p *replay) noteClaim(c *journal.Call) {
 	}
 	if a.lastSleep == nil {
 		a.lastSleep = c.Sleep
+	}
+}
+
+// keep journals that an adopted handler makes a recorded value or sleep, so that a later release cannot drop it unnoticed.
+func (p *replay) keep(c *journal.Call) {
+	ds := p.ds
+	if p.lenient && p.isAdopted() && ds.past.WasExact() && ds.stopErr == nil && (c.Kind == journal.ValueCall || c.Kind == journal.SleptCall) {
+		ds.unit.Add(ds.past.Keep(c))
 	}
 }
 
@@ -151,6 +161,12 @@ func (p *replay) resumeAdoption() {
 func (p *replay) beginAdoption() {
 	if !p.isAdopted() {
 		return
+	}
+
+	for _, c := range p.ds.past.Calls {
+		if c.Claimed {
+			p.keep(c)
+		}
 	}
 
 	p.adoption.drops = p.concurrent == 0 && p.running

@@ -120,7 +120,7 @@ func (ds *durableState) beginReplay() {
 
 	var open journal.Position // the latest end of the calls so far
 	for _, c := range past.Calls {
-		if c.IsRequired() {
+		if c.IsRequired() && !c.Claimed { // an adoption has claimed the calls that it has dropped
 			p.missing++
 		}
 		if c.IsLoose() || !c.IsRequired() {

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -17,6 +18,8 @@ const (
 	adoptedStepsValue = "adopted steps of plan "
 	// droppedValue holds the index of a call among those with its key, and that key.
 	droppedValue = "dropped call"
+	// keptValue holds the same for a call that is Kept.
+	keptValue = "kept call"
 )
 
 // adoptionMark is the content of a LenientValue record that an operator's decision has caused.
@@ -102,17 +105,32 @@ func (p *PlanHistory) AsAdopted() *PlanHistory {
 
 // Drop keeps all later calls from claiming a recorded value or sleep, and returns the record of that.
 func (h *History) Drop(c *Call) *Record {
-	index := slices.Index(h.byKey[c.Key].all, c)
 	c.Claimed = true
-	return &Record{Kind: Value, Name: droppedValue, Input: append(binary.AppendUvarint(nil, uint64(index)), c.Key...)}
+	return h.recordAbout(droppedValue, c)
 }
 
-// addAdopted applies a record of AdoptSteps or Drop, and reports whether the name is that of one. A fork or a retry
+// Keep returns the record that sets Call.Kept.
+func (h *History) Keep(c *Call) *Record { return h.recordAbout(keptValue, c) }
+
+func (h *History) recordAbout(name string, c *Call) *Record {
+	index, _ := slices.BinarySearchFunc(h.byKey[c.Key].all, c.Begin, func(other *Call, begin Position) int { return cmp.Compare(other.Begin, begin) })
+	return &Record{Kind: Value, Name: name, Input: append(binary.AppendUvarint(nil, uint64(index)), c.Key...)}
+}
+
+// forgetKept handles a record after which the handler may take another path.
+func (h *History) forgetKept() {
+	for _, c := range h.Calls {
+		c.Kept = false
+	}
+}
+
+// addAdopted applies a record of AdoptSteps, Drop or Keep, and reports whether the name is that of one. A fork or a retry
 // may have removed the call that the record names.
 func (h *History) addAdopted(name string, v []byte) bool {
-	if name == droppedValue {
+	if name == droppedValue || name == keptValue {
 		if index, n := binary.Uvarint(v); n > 0 && index < uint64(len(h.byKey[string(v[n:])].all)) {
-			h.byKey[string(v[n:])].all[index].Claimed = true
+			c := h.byKey[string(v[n:])].all[index]
+			c.Claimed, c.Kept = c.Claimed || name == droppedValue, name == keptValue
 		}
 		return true
 	}

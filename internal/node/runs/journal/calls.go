@@ -60,6 +60,10 @@ type Call struct {
 	// then has no place in the order of results.
 	LooseBefore Position
 
+	// Kept says that an adopted handler has made this value or sleep. It stays required although it is loose: without it,
+	// the next equal call would get its record.
+	Kept bool
+
 	// Rival names a plan or a signal in the same call of Run.First, for a sleep or a wait for a signal that has ended there.
 	Rival string
 
@@ -80,7 +84,7 @@ func (c *Call) IsRequired() bool {
 	if c.Kind == PlanCall {
 		return !c.Plan.PassedOver
 	}
-	return !c.IsLoose()
+	return !c.IsLoose() || c.Kept
 }
 
 // String describes the call for an operator.
@@ -131,6 +135,7 @@ type keyedCalls struct {
 // addCall appends a call that begins with the current record.
 func (h *History) addCall(c *Call, kind CallKind, key string) {
 	c.Kind, c.Key, c.Begin, c.BeganAt = kind, key, h.Last, h.lastAt
+	c.Kept = h.isBeingAdopted && (kind == ValueCall || kind == SleptCall)
 	h.Calls = append(h.Calls, c)
 	if kind != PlanCall && kind != RaisedCall {
 		h.fileByKey(c)
@@ -197,6 +202,7 @@ func (h *History) addMark(name string, v []byte) bool {
 		h.refusesRepeats = h.refusesRepeats || string(v) == refusalMark
 	case LenientValue:
 		h.lenient, h.isBeingAdopted = true, string(v) == adoptionMark
+		h.forgetKept()
 		h.loosenedAt = cmp.Or(h.loosenedAt, h.Last)
 		clear(h.openWaits)
 	default:
@@ -239,7 +245,7 @@ func (h *History) LoosenValuesOfInputs() {
 		case c.Kind == PlanCall && slices.ContainsFunc(c.Plan.Shape.Steps, func(s Step) bool { return s.Computed }):
 			until = max(until, cmp.Or(c.End, h.Last+1))
 		case c.Kind == ValueCall && c.Begin < until:
-			c.LooseBefore = h.Last + 1
+			c.LooseBefore, c.Kept = h.Last+1, false
 		}
 	}
 }
@@ -264,6 +270,6 @@ func (h *History) endOverdueSleeps() {
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
 	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) ||
-		name == openWaitValue || name == droppedValue || name == sentinelValue || strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
+		name == openWaitValue || name == droppedValue || name == keptValue || name == sentinelValue || strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
 		strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue) || strings.HasPrefix(name, LostValue)
 }

@@ -112,6 +112,7 @@ func (h *History) addValue(name string, v []byte) {
 	case FailureValue:
 		h.Retried, h.isBeingAdopted = h.Last, false
 		h.loosenAfterLastPlan()
+		h.forgetKept()
 		clear(h.openWaits)
 	case ParkedValue:
 		h.parkedFor = append(h.parkedFor, v)

@@ -283,3 +283,29 @@ func TestAdoption_FindsASleepBeforeAnOpenOne(t *testing.T) {
 		wantParked(t, n, f.ID(), mispaired)
 	}, e, charge)
 }
+
+func TestAdoption_ALaterReleaseCannotDropATimeOrASleep(t *testing.T) {
+	const adopted = "now sleep:1h charge:x sleep:1h now signal:go signal:more"
+	for _, dropped := range []string{"now", "sleep:1h"} {
+		t.Run(dropped, func(t *testing.T) {
+			var w world
+			var words atomic.Value
+			e, charge := script(&w, &words)
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				words.Store("now sleep:1h charge:a sleep:1h now signal:go")
+				f := must.Raise(t, n, e, "")
+				deploy := func(script, signal string) {
+					time.Sleep(10 * time.Hour)
+					words.Store(script)
+					must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: signal}))
+					time.Sleep(time.Minute)
+				}
+				deploy(adopted, "go")
+				must.OK(t, n.AdoptRun(t.Context(), f.ID()))
+
+				deploy(strings.Replace(adopted, dropped, "", 1), "more")
+				wantParked(t, n, f.ID(), "")
+			}, e, charge)
+		})
+	}
+}
