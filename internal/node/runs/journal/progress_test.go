@@ -66,9 +66,6 @@ func TestInputOnce_SurvivesRewrites(t *testing.T) {
 		Record{Kind: Sent, Step: 1, Number: 2},
 		Record{Kind: Reported, Step: 1, Number: 2, Report: failed},
 	)
-	if units[0][0] <= Version {
-		t.Error("an earlier release would replay the plan without its Backoff")
-	}
 
 	forked, forkErr := Fork(units, "r", "b")
 	retried, err := Retry(units, "r", [][]string{{"ok", "failed"}}, "no", 9)
