@@ -221,7 +221,7 @@ func (q *Queue[T]) Destroy(out *Out[T]) {
 	*q = q.emptied()
 }
 
-// Idle reports whether there is no item and no claim, and nobody waits.
+// Idle reports whether there is no item and no claim, and no request waits.
 func (q *Queue[T]) Idle() bool {
 	return q.Length()+q.held.claimed+q.takers.Len()+q.putters.Len()+len(q.transfersOut)+len(q.transfersIn) == 0
 }
@@ -298,7 +298,7 @@ func (q *Queue[T]) serveWaiters(out *Out[T]) {
 	if q.held.claimed+len(q.held.returned) == 0 {
 		q.held.lastPlace = 0
 	}
-	if q.Length()+q.held.claimed == 0 { // then nobody waits to put
+	if q.Length()+q.held.claimed == 0 { // then no putter waits
 		q.capacity, q.capacitySet = 0, false
 	}
 }

@@ -99,7 +99,6 @@ func (x *Executor) describeSchedule(s *taskqueue.Schedule[string], whole bool) p
 		st.BlockedBy = t.ID
 	}
 
-	// Older nodes cannot parse a definition with an extension, and so raise no extra run that disregards it.
 	if whole {
 		st.Whole = taskqueue.AppendSchedule(nil, &taskqueue.Schedule[[]byte]{
 			Timetable: s.Timetable, Spec: s.Spec, Val: []byte(s.Val),

@@ -130,7 +130,7 @@ func (s *Space) callError(ctx context.Context, what string, c *spaceCall, err er
 	case c.code == machine.Invalid && c.aux == tuples.Truncated:
 		return fmt.Errorf("%w: %s of space %q: the entries have more than %d KiB together; ask for fewer", ErrInvalid, what, s.Name, tuples.MaxAnswer>>10)
 	case c.code == machine.Invalid:
-		return errOldHub
+		return errMalformed
 	}
 	return nil
 }

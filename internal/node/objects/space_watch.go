@@ -154,7 +154,7 @@ func (w *SpaceWatch) Output(o *proto.Output) (done bool) {
 		return false
 	}
 
-	reason := errOldHub
+	reason := errMalformed
 	switch o.Code {
 	case machine.OK:
 		reason = nil

@@ -209,13 +209,13 @@ func (tx *Tx) userError(err error) error {
 	})
 }
 
-var errOldHub = fmt.Errorf("%w: the hub is of a version that has no transactions and tuple spaces; upgrade it", ErrInvalid)
+var errMalformed = fmt.Errorf("%w: the hub has refused the operation as malformed", ErrInvalid)
 
 // verdictError returns the error for the ledger's answer, or nil if it has applied the steps.
 func (tx *Tx) verdictError(s *steps) error {
 	switch {
 	case s.code != machine.Done || s.verdict != proto.Applied && s.failed >= uint64(len(s.list)):
-		return errOldHub
+		return errMalformed
 	case s.verdict == proto.Applied:
 		return nil
 	}

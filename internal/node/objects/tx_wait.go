@@ -64,7 +64,7 @@ func (tx *Tx) awaitChange() error {
 		return context.Cause(tx.ctx)
 	}
 	if machine.Code(w.code.Load()) == machine.Invalid {
-		return errOldHub
+		return errMalformed
 	}
 	return nil
 }
