@@ -14,7 +14,11 @@ import (
 // setSchedule handles VerbScheduleSet.
 func (x *Executor) setSchedule(c *Call) {
 	if c.Checks && c.Op.A == proto.ScheduleStillDeclared {
-		x.queue.DeclareSchedule(string(c.Op.Key), c.By)
+		if c.Strict {
+			x.queue.DeclareAgain(&x.out, string(c.Op.Key), c.By)
+		} else {
+			x.queue.DeclareSchedule(string(c.Op.Key), c.By)
+		}
 		x.answer(c, nil)
 		return
 	}

@@ -54,12 +54,20 @@ func (m *Machine[V]) DeclareWithInput(out *Out[V], name string, by machine.Sessi
 		}
 	}
 
-	// After a rollback, the times that the old name has held have run under the new one.
+	// After a rollback or an outage of the old release, the times that the old name has held have run under
+	// the new one.
 	if latest != nil && (isNew || wasHeld && latest.Last >= s.Next) {
 		if s.Last, s.Next, s.AskedAfter = latest.Last, latest.Next, latest.AskedAfter; s.Next == 0 {
 			m.askNextTime(out, s, 0)
 		}
 		m.updateScheduleTime()
+	}
+}
+
+// DeclareAgain is DeclareWithInput for a new session of a node that has declared the schedule, which may be gone.
+func (m *Machine[V]) DeclareAgain(out *Out[V], name string, by machine.Session) {
+	if s := m.schedules[name]; s != nil {
+		m.DeclareWithInput(out, name, by, s.inputSum)
 	}
 }
 

@@ -149,6 +149,19 @@ func TestARenamedScheduleRunsOnceWhileReleasesOverlap(t *testing.T) {
 	}
 }
 
+func TestARenamedScheduleRepeatsNoTimeAfterAnOutage(t *testing.T) {
+	deploy(t, func(t *testing.T, d *deployment) {
+		d.timetable = "* * * * *"
+		d.start("old", "nightly")
+		d.start("new", "invoices")
+		d.Cut("old")
+		d.wantTimes(70*time.Second, 1, "while the old release is cut off")
+		d.Heal("old")
+		d.wantTimes(110*time.Second, 1, "in its new session")
+		d.wantTimes(130*time.Second, 2, "at the next time")
+	})
+}
+
 // The nodes that declare a schedule need not be those that run it.
 func TestARenamedScheduleOfAnotherProgramStops(t *testing.T) {
 	deploy(t, func(t *testing.T, d *deployment) {
