@@ -133,8 +133,8 @@ func TestFailedRun_AForgottenNestedRunIsNotCountedAsUndone(t *testing.T) {
 
 // Each node that joins gets to try the parked runs, and may do so at any moment of an operator's request.
 func TestRepair_OfAParkedRunWhileAHandlerJoins(t *testing.T) {
-	const latency = 100 * time.Millisecond
-	for _, action := range []record.RepairAction{record.RepairRollback, record.RepairKeep, record.RepairRetry} {
+	const latency, adopt = 100 * time.Millisecond, "adopt"
+	for _, action := range []record.RepairAction{record.RepairRollback, record.RepairKeep, record.RepairRetry, adopt} {
 		for joinAfter := time.Duration(0); joinAfter < 12*latency; joinAfter += 3 * latency / 2 {
 			t.Run(fmt.Sprint(action, "/", joinAfter), func(t *testing.T) {
 				testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
@@ -144,7 +144,7 @@ func TestRepair_OfAParkedRunWhileAHandlerJoins(t *testing.T) {
 					order := sequence("order", func(ctx context.Context, r *distgear.Run, in string) error {
 						testkit.Elapse(5 * latency)
 						switch {
-						case action != record.RepairRetry:
+						case action == record.RepairRollback, action == record.RepairKeep:
 							return running(charge)(ctx, r, in)
 						case changed.Load():
 							return r.Sleep(ctx, time.Millisecond)
@@ -164,6 +164,12 @@ func TestRepair_OfAParkedRunWhileAHandlerJoins(t *testing.T) {
 					go func() {
 						testkit.Elapse(latency)
 						defer close(done)
+						if action == adopt {
+							if operator.AdoptRun(t.Context(), "o") == nil {
+								done <- record.Repaired{Result: record.RepairDone}
+							}
+							return
+						}
 						repair := record.Repair{Action: action, IDs: []record.RunID{"o"}, Force: action == record.RepairRetry}
 						_, _ = operator.RepairRuns(t.Context(), repair, func(r record.Repaired, _ record.RepairSummary) { done <- r })
 					}()

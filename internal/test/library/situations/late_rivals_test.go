@@ -241,3 +241,25 @@ func TestUntakenSignal_IsKeptHoweverItsRunEnds(t *testing.T) {
 		})
 	}
 }
+
+func TestEarlySignal_BeatsAStepOfAnOwnerThatIsCutOff(t *testing.T) {
+	action := taking(validity)
+	e := offerEvent(func(ctx context.Context, r *distgear.Run) (bool, error) {
+		won, err := r.First(ctx, receiveAccept(r), func(ctx context.Context) error { return running(action)(ctx, r, "") })
+		return won == 0, err
+	})
+
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		hub := network.StartHub("hub", 5*time.Minute)
+		network.JoinHub(hub, "owner", e, action)
+		time.Sleep(time.Second)
+		f := must.Raise(t, hub, e, "")
+
+		time.Sleep(validity - time.Second)
+		network.Cut("owner")
+		must.OK(t, hub.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "accept"}))
+		time.Sleep(2 * time.Second)
+		network.Heal("owner")
+		wantResult(t, f, true)
+	})
+}
