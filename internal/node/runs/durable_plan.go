@@ -64,6 +64,8 @@ type durableAttempt struct {
 	reportedAt time.Time // when its first report arrived, if that was held back
 	busySince  time.Time // see hasTurn
 
+	fetchesSignals bool // see isInTurn
+
 	// Of a child.
 	child    uint64 // the number of the run whose end it waits for; 0: it is not known yet
 	detach   func()

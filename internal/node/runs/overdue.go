@@ -145,6 +145,12 @@ func (ds *durableState) mayLackSignals(w *waiter) bool {
 	})
 }
 
+// mayLackSignalsOfRace reports whether a signal for a branch may have arrived before a time, and be on its way from the ledger.
+func (ds *durableState) mayLackSignalsOfRace(at time.Time) bool {
+	return ds.Flush != nil && ds.signalsFetchedAt.Before(at) &&
+		slices.ContainsFunc(ds.waiters, func(w *waiter) bool { return len(w.names) > 0 && w.branch != nil })
+}
+
 // fetchSignals waits until the signals that the ledger has accepted so far are delivered, or w is over. It locks the run itself.
 func (ds *durableState) fetchSignals(w *waiter) {
 	fetched := make(chan struct{})

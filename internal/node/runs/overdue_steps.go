@@ -77,6 +77,12 @@ func (d *drive) isInTurn(a *attempt) bool {
 	switch {
 	case p.branch.hasLost() && p.ctxErr() != nil: // the cancellation is on its way, and may undo the step
 		return false
+	case p.branch != nil && ds.mayLackSignalsOfRace(ended):
+		if !state.fetchesSignals {
+			state.fetchesSignals = true
+			go ds.fetchSignals(&waiter{until: state.reportedAt}) // it ends with the ledger's answer, or the session
+		}
+		return false
 	case (p.missed.IsZero() || ended.Before(p.missed)) && ds.hasTurn(p.branch, ended, !a.madeHere, &state.busySince):
 		return true
 	}

@@ -90,7 +90,7 @@ func (c *Client) OperateAndWait(bounded, ctx context.Context, id string, what ui
 		return err
 	}
 	if err = c.Operate(bounded, id, what, ""); err != nil && what == Adopt && parked {
-		if current, inspectErr := c.Inspect(bounded, id); inspectErr == nil && IsBeingRetried(&current) {
+		if current, inspectErr := c.Inspect(bounded, id); inspectErr == nil && (IsBeingRetried(&current) || current.State == taskqueue.Parked && current.Epoch != before.Epoch) {
 			return c.OperateAndWait(bounded, ctx, id, what) // a node has joined and tries it again
 		}
 	}

@@ -242,7 +242,7 @@ func TestUntakenSignal_IsKeptHoweverItsRunEnds(t *testing.T) {
 	}
 }
 
-func TestEarlySignal_BeatsAStepOfAnOwnerThatIsCutOff(t *testing.T) {
+func TestEarlySignal_BeatsAStepThatItsOwnerSeesFirst(t *testing.T) {
 	action := taking(validity)
 	e := offerEvent(func(ctx context.Context, r *distgear.Run) (bool, error) {
 		won, err := r.First(ctx, receiveAccept(r), func(ctx context.Context) error { return running(action)(ctx, r, "") })
@@ -255,11 +255,9 @@ func TestEarlySignal_BeatsAStepOfAnOwnerThatIsCutOff(t *testing.T) {
 		time.Sleep(time.Second)
 		f := must.Raise(t, hub, e, "")
 
-		time.Sleep(validity - time.Second)
-		network.Cut("owner")
+		time.Sleep(validity - 100*time.Millisecond)
+		network.Delay("owner", 300*time.Millisecond)
 		must.OK(t, hub.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "accept"}))
-		time.Sleep(2 * time.Second)
-		network.Heal("owner")
 		wantResult(t, f, true)
 	})
 }
