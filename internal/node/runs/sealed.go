@@ -73,7 +73,7 @@ func (h *Host) workerLabels(s *Step) []string {
 
 // IsQuery reports whether a kind is one of the commands that registries send each other. None has a user's value.
 func IsQuery(kind string) bool {
-	return slices.Contains([]string{kindPage, kindFind, kindCancel, kindResolve, kindForget, kindRelease, kindReserve}, kind)
+	return slices.Contains([]string{kindPage, kindFind, kindCancel, kindResolve, kindForget, kindRelease, kindReserve, kindAttemptEnd}, kind)
 }
 
 // WithholdValues returns the answer to a query without the values and errors of runs, for a node that lacks a key.
