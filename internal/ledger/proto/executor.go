@@ -13,7 +13,7 @@ const (
 	VerbExecutorConfigure Verb = Verb(KindExecutor)<<4 + iota
 
 	// VerbTaskSubmit submits the specs in Val, each of which has an ID; A: the Submit… flags.
-	// With SubmitRuns, B is the version of the event that raises them; hubs below LevelHistory ignore it.
+	// With SubmitRuns, B is the version of the event that raises them.
 	// Otherwise B is taskqueue.SubmitOptions.Depth, from LevelDeploys on.
 	// Answer: OK, maybe later, when all are accepted. Refused when the executor is full or the wait was abandoned (Aux 0):
 	// Num tasks were accepted, and Val may have the reason for people. From LevelRetention on, Aux of the OK for a
@@ -46,8 +46,7 @@ const (
 
 	// VerbTaskWatch reads or watches the task whose ID is Key; A: ReadTask, StartWatch, StopWatch or ReadRun.
 	// Answer: OK, where Num is the task's number and Aux its state; or Refused. Val is, with ReadTask, the end of a task that
-	// has ended or is parked, and with StartWatch its progress (taskqueue.AppendProgressNotice) if it has reported any; older hubs
-	// send no progress.
+	// has ended or is parked, and with StartWatch its progress (taskqueue.AppendProgressNotice) if it has reported any.
 	VerbTaskWatch
 
 	// VerbBatchWait waits until all tasks of the batch named Key have ended. VerbAbandon ends the wait.
@@ -149,7 +148,7 @@ const (
 	SubmitAwaited                  // see taskqueue.SubmitOptions.Awaited
 	SubmitSharesKey                // and SharesKey
 	SubmitRaising                  // with SubmitRuns, from LevelWorkflows on: a single run, and Val begins with its runlog.Raising
-	SubmitFixesTimeout             // from LevelChecks on: see taskqueue.Spec.FixedTimeout. Older hubs ignore it
+	SubmitFixesTimeout             // from LevelChecks on: see taskqueue.Spec.FixedTimeout
 )
 
 // A of VerbScheduleRemove.
@@ -157,8 +156,8 @@ const (
 	SchedulePause = 1 + iota
 	ScheduleResume
 
-	// ScheduleRun submits an extra task for the time in B, unless the schedule is blocked. Hubs below LevelWorkflows
-	// would take it for ScheduleResume, so it is sent only for a schedule that has a taskqueue.ScheduleExtension.
+	// ScheduleRun submits an extra task for the time in B, unless the schedule is blocked.
+	// It is sent only for a schedule that has a taskqueue.ScheduleExtension.
 	ScheduleRun
 )
 
@@ -210,11 +209,11 @@ const (
 const AuxRunSignal = 64
 
 // AuxRunFields is Aux of the output that directly precedes the lease of a run, if the run has fields that a lease has no place
-// for. Num is the number of the run, and Val an extension (runlog.Run.LeaseExtension). Older nodes ignore the output.
+// for. Num is the number of the run, and Val an extension (runlog.Run.LeaseExtension).
 const AuxRunFields = 65
 
 // AuxRetention is Aux of the output that tells a worker of RunsExecutor that the cluster is at LevelRetention. It precedes
-// the leases under which the worker may rely on that. Older nodes ignore it.
+// the leases under which the worker may rely on that.
 const AuxRetention = 66
 
 // LifecycleSuffix follows the name of an executor in the name of the topic to which the executor publishes the events of its

@@ -31,14 +31,12 @@ type ExecutorState struct {
 	Schedules int              `json:"schedules,omitempty"`
 	Limits    taskqueue.Limits `json:"limits,omitzero"`
 
-	// Hubs below LevelRetention leave these out.
 	Backlogs      []taskqueue.Backlog `json:"backlogs,omitempty"`       // the 16 kinds of ready tasks that have stood still for longest
 	Missing       []MissingWorker     `json:"missing,omitempty"`        // of runs: the 16 that they have waited for longest
 	Stuck         int                 `json:"stuck,omitempty"`          // runs without an owner that have a stuck step
 	ArchivedBytes int64               `json:"archived_bytes,omitempty"` // of the ended tasks that are on disk, or packed in memory
 	NoRoom        bool                `json:"no_room,omitempty"`        // new IDs are refused: the hub cannot keep more ended tasks
 
-	// Hubs below LevelDeploys leave these out.
 	Hung       int                 `json:"hung,omitempty"`        // attempts that have not returned long after their Timeout
 	OldestHung *taskqueue.Trouble  `json:"oldest_hung,omitempty"` // the one that was leased first
 	Failed     uint64              `json:"failed,omitempty"`      // tasks that have failed for good
@@ -58,7 +56,6 @@ type ExecutorState struct {
 
 	SealedReplies map[string]int `json:"sealed_replies,omitempty"` // of runs: how many stored replies need each key, by its ID
 
-	// Hubs and nodes below LevelChecks leave these out.
 	States    map[string]int          `json:"states,omitempty"`     // the tasks that a list would have, by TaskState.State
 	RunStates map[record.RunState]int `json:"run_states,omitempty"` // of RunsExecutor: the same as runs; all that have an owner are running
 	Uncounted int                     `json:"uncounted,omitempty"`  // ended tasks that are in neither, because they were archived below LevelChecks
@@ -201,7 +198,7 @@ func (q *Query) Filter() taskqueue.Filter {
 	return taskqueue.Filter{State: q.State, Kind: q.Kind, Key: q.Key, Prefix: q.Prefix}
 }
 
-// StuckRuns is the Query.State for the runs that have TaskState.Stuck. Older hubs find none, and have none.
+// StuckRuns is the Query.State for the runs that have TaskState.Stuck.
 const StuckRuns = "stuck"
 
 // ArchiveCursor begins the Page.Next of a list of tasks once the list has reached the archive. Archived tasks follow all
