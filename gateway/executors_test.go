@@ -224,7 +224,9 @@ func TestTasks_Node(t *testing.T) {
 		if durable {
 			operateDurable(t, h)
 		} else {
-			do(t, h, "POST", "/v1/executors/sums/tasks/bad/retry", "").problem(t, 409, "conflict", "never ran")
+			if a := do(t, h, "POST", "/v1/executors/sums/tasks/bad/retry", ""); a.status != 202 { // memory keeps a failed task too
+				t.Error(a)
+			}
 			do(t, h, "POST", "/v1/executors/sums/tasks/late/park", `{"reason":"x"}`).problem(t, 409, "conflict", "never ran")
 		}
 		late := "late"

@@ -3,6 +3,7 @@ package codec_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -172,6 +173,7 @@ func TestRead_FirstReaderOfACaller(t *testing.T) {
 		Cents int
 		Note  string `json:",omitempty"`
 		Limit *int   `json:",omitempty"`
+		Email *string
 	}
 	for text, misfit := range map[string]string{
 		`{"cents":1,"trace":"x","count":7}`: "",
@@ -193,6 +195,22 @@ func TestRead_FirstReaderOfACaller(t *testing.T) {
 			}
 		}
 	}
+}
+
+// selfDecoding reads only its own field.
+type selfDecoding struct{ Cents int }
+
+func (s *selfDecoding) UnmarshalJSON(data []byte) error {
+	type plain selfDecoding
+	return json.Unmarshal(data, (*plain)(s))
+}
+
+func TestRead_ASetFieldAfterManyZerosIsNotLost(t *testing.T) {
+	payload := []byte(`j{"Cents":1`)
+	for i := range 100 {
+		payload = fmt.Appendf(payload, `,"Zero%d":0`, i)
+	}
+	must.Fail(t, codec.Decode(append(payload, `,"Tax":5}`...), new(selfDecoding)), codec.ErrMisfit, "Tax")
 }
 
 func TestForEntries_TellsAddedFromRenamed(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 // experiment shows which: the method ignores a member if it yields the same value without it. The rule applies to the
 // ignored members as it does in any struct.
 
-// maxProbes bounds the experiments for one struct, because each decodes it again. Further members count as read.
+// maxProbes bounds the experiments for one struct, because each decodes it again. Further members count as ignored.
 const maxProbes = 64
 
 // asCompared returns JSON as it is compared with the shape: with current names, and without the members that only a
@@ -67,6 +67,6 @@ func newProbe(ti *typeInfo, value []byte) probe {
 	return func(other func() []byte) bool {
 		got := reflect.New(ti.typ).Interface()
 		probes++
-		return err == nil && probes <= maxProbes && ti.unmarshal(other(), got) == nil && reflect.DeepEqual(got, want)
+		return err == nil && (probes > maxProbes || ti.unmarshal(other(), got) == nil && reflect.DeepEqual(got, want))
 	}
 }

@@ -6,11 +6,11 @@ import (
 )
 
 // JSON alone does not say whether its writer has omitted a field or has never known it, nor which of its names a check
-// has ignored. A list of marks after the JSON says so. A mark is 16 bits of a path's hash, written as white space, so
+// has ignored. A list of marks after the JSON says so. A mark is 24 bits of a path's hash, written as white space, so
 // it changes nothing for other readers.
 const (
 	markDigits = " \t\r\n"
-	markLength = 8
+	markLength = 12
 )
 
 // A pathHash is the FNV-1a hash of a path such as Items[].Amount.
@@ -26,7 +26,7 @@ func (h pathHash) add(text string) pathHash {
 }
 
 func (h pathHash) appendMark(marks []byte) []byte {
-	h ^= h >> 16
+	h ^= h >> 24
 	for i := range markLength {
 		marks = append(marks, markDigits[h>>(2*i)&3])
 	}
