@@ -109,7 +109,7 @@ func TestApproval_DoesNotReachTheNextRunWithItsID(t *testing.T) {
 			_, err := n.RepairRuns(t.Context(), record.Repair{Action: record.RepairDelete, IDs: []record.RunID{"a"}, Reason: "done"}, nil)
 			must.OK(t, err)
 		},
-		"expired": func(*testing.T, *distgear.Node) { time.Sleep(time.Minute) },
+		"expired": func(*testing.T, *distgear.Node) { testkit.Elapse(time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 )
@@ -54,11 +55,11 @@ func whileItsNodeIsDown(t *testing.T, network *testcluster.Network, submitWork f
 	hub := network.StartHub("hub", time.Minute)
 	shop := network.JoinHub(hub, "shop", notify[mail](), escalate[mail]())
 	working(t, shop, executor.Config{Durable: true}, notify[mail]())
-	time.Sleep(time.Second)
+	testkit.Elapse(time.Second)
 	must.OK(t, shop.Leave(t.Context()))
 
 	submitWork(hub)
-	time.Sleep(suspension)
+	testkit.Elapse(suspension)
 	return hub
 }
 
