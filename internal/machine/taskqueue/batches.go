@@ -20,10 +20,6 @@ type batch[V any] struct {
 	recheckAt int64 // the time of its entry in Machine.lastingBatches; 0: it has none
 }
 
-// maxUnreadBatches is the number of lasting batches from which on an unread one is kept no longer than others. A
-// program that never awaits its batches must not fill the executor with them.
-const maxUnreadBatches = 100_000
-
 // lastingBatch is a batch that is kept beyond Limits.Retain, until a time at least.
 type lastingBatch = keyTimer
 
@@ -133,7 +129,7 @@ func (m *Machine[V]) keepBatchWith(t *Task[V]) {
 // forgetUnlessKept forgets a batch whose Limits.Retain is over, or moves it to lastingBatches.
 func (m *Machine[V]) forgetUnlessKept(b *batch[V]) {
 	until := b.keptUntil
-	if b.unread && len(m.lastingBatches) < maxUnreadBatches { // its submitter may only have paused
+	if b.unread { // its submitter may only have paused; canKeepBatch bounds their number
 		until = max(until, addTime(b.endedAt, batchRetain))
 	}
 

@@ -40,3 +40,17 @@ func TestBatches_KeptForTheirTime(t *testing.T) {
 		t.Error("no room after the time of the ended batches")
 	}
 }
+
+func TestBatches_AnUnreadOneIsKeptAmongMany(t *testing.T) {
+	m := New[string](Limits{Retain: 1000}, 0)
+	m.KeepAll(nil)
+	for range 200_000 {
+		m.lastingBatches.push(lastingBatch{MaxTime, "other"})
+	}
+
+	b := m.findOrAddBatch("unread")
+	b.ok, b.unread = 1, true
+	if m.forgetUnlessKept(b); m.batches["unread"] == nil {
+		t.Error("the batch is forgotten, and would count from 0 again")
+	}
+}

@@ -20,6 +20,14 @@ func (m *Machine[V]) Cancel(out *Out[V], t *Task[V]) error {
 	}
 }
 
+// GiveUp ends a parked task as failed. It is for a host whose tasks cannot stay parked.
+func (m *Machine[V]) GiveUp(out *Out[V], t *Task[V]) {
+	m.frozen.keep(t)
+	m.unqueue(t)
+	m.end(out, t, t.lastOutcome(), CauseRequested)
+	m.settle(out)
+}
+
 // Park keeps a task from being leased until an operator retries or cancels it. If the task is
 // leased, its worker is asked to stop, and the worker's report parks the task, unless its outcome
 // is OK. Park returns ErrEnded if the task has ended.

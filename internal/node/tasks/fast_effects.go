@@ -237,8 +237,8 @@ func retryAfterMillis(e *wire.Error) int64 {
 	return 0
 }
 
-// handleFinished queues the job of an ended task for unlock to end. A parked task ends too, since
-// no operator can retry it in this queue.
+// handleFinished queues the job of an ended task for unlock to end. A parked task ends too, as
+// failed, since its future would otherwise wait for ever.
 func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 	j := t.Value()
 	if j.finished {
@@ -253,10 +253,10 @@ func (f *FastQueue) handleFinished(t *taskqueue.Task[*Job]) {
 	switch {
 	case t.State == taskqueue.Parked && j.lastReport != nil && fault.IsMisfit(&j.lastReport.Report): // it fits no worker
 		j.cause = nil
-		_ = stateOf(f).Cancel(&f.out, t)
+		stateOf(f).GiveUp(&f.out, t)
 	case t.State == taskqueue.Parked:
 		j.lastReport, j.cause = nil, f.parkedError(t)
-		_ = stateOf(f).Cancel(&f.out, t)
+		stateOf(f).GiveUp(&f.out, t)
 	case t.Outcome == taskqueue.OK:
 		j.cause = nil
 	case t.Cause == taskqueue.CauseDeadline:

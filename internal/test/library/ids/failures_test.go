@@ -80,3 +80,24 @@ func TestLeave_ReportsTheErrorsOfTasksThatNoCallerHasRead(t *testing.T) {
 		must.Fail(t, n.Leave(ctx), distgear.ErrDropped, "no caller has read from their futures: 1")
 	})
 }
+
+func TestFailedTask_StaysInMemoryIfItFitsNoWorker(t *testing.T) {
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
+		n, ctx := start.Handling(), t.Context()
+		ex, ops := executor.Config{Durable: true}.New(n, "pool"), executor.Operate(n)
+		oldRelease, stop := context.WithCancel(ctx)
+		defer stop()
+		go func() { _ = ex.Work(oldRelease, 1, notify[mail]()) }()
+		time.Sleep(time.Second)
+
+		retried := submit(t, ex, notify[alarm](), alarm{Severity: "high"}, executor.ID("retried")).ID()
+		submit(t, ex, notify[alarm](), alarm{Severity: "low"})
+		time.Sleep(365 * 24 * time.Hour)
+
+		stop()
+		time.Sleep(time.Second)
+		must.OK(t, ops.Retry(ctx, "pool", retried))
+		must.OK(t, ex.Await(ctx))
+		must.Fail(t, n.Leave(ctx), distgear.ErrDropped, `failed tasks of executor "pool" in memory: 1`)
+	})
+}
