@@ -2,10 +2,8 @@ package work
 
 import (
 	"crypto/sha256"
-	"encoding/binary"
 	"strings"
 
-	"github.com/distgear/distgear/internal/base/binenc"
 	"github.com/distgear/distgear/internal/machine/runlog"
 )
 
@@ -59,42 +57,22 @@ func (x *Executor) leaseExtension(t *task, r *runlog.Run) []byte {
 	return runlog.AppendKeySum(r.LeaseExtension(), sum)
 }
 
-// keyRequests is followed by the hash of an ID whose run has asked for approvals. The value is when the entry expires,
-// in ms, and the runlog.Requests. The next run with that ID counts on from them, so it takes no decision that was
-// meant for the earlier run.
+// keyRequests is followed by the hash of an ID whose run has asked for approvals. The value is the runlog.Requests. The
+// next run with that ID counts on from them, so it takes no decision that was meant for the earlier run. An entry never
+// expires, since a link that decides a request may be clicked at any time.
 const keyRequests = "Za"
-
-// requestsRetention is how long such an entry outlasts the end of its run, in ms.
-const requestsRetention = 366 * 86_400_000
 
 func requestsKey(id string) string {
 	sum := sha256.Sum256([]byte(id))
 	return keyRequests + string(sum[:16])
 }
 
-// readRequests returns the value of an entry with keyRequests, or zeros if there is none.
-func (x *Executor) readRequests(key string) (until int64, all runlog.Requests) {
-	value, ok := x.table.Get(key)
-	if !ok {
-		return 0, ""
-	}
-	r := binenc.NewReader([]byte(value))
-	until = r.Int()
-	return until, runlog.Requests(r.Rest())
-}
-
-// rememberRequests is called when a run has ended. Each entry has one expiry, which extendRequests moves.
+// rememberRequests is called when a run has ended.
 func (x *Executor) rememberRequests(c *Call, t *task, r *runlog.Run) {
 	if t.Generated || r.Requests() == "" {
 		return
 	}
-
-	x.ensureTable(c)
-	key, until := requestsKey(t.ID), x.queue.Now()+requestsRetention
-	if earlier, _ := x.readRequests(key); earlier == 0 {
-		x.expireAt(until, key)
-	}
-	x.table.Put(key, string(binary.AppendUvarint(nil, uint64(until)))+string(r.Requests()))
+	x.ensureTable(c).Put(requestsKey(t.ID), string(r.Requests()))
 	x.mayHaveRequests = true
 }
 
@@ -103,19 +81,9 @@ func (x *Executor) inheritRequests(t *task, r *runlog.Run) {
 	if !x.mayHaveRequests {
 		return
 	}
-	if _, all := x.readRequests(requestsKey(t.ID)); all != "" {
-		r.InheritRequests(all)
+	if all, ok := x.table.Get(requestsKey(t.ID)); ok {
+		r.InheritRequests(runlog.Requests(all))
 	}
-}
-
-// extendRequests keeps an entry with keyRequests that a later run has renewed, and reports whether it has.
-func (x *Executor) extendRequests(key string) bool {
-	until, _ := x.readRequests(key)
-	if until <= x.queue.Now() {
-		return false
-	}
-	x.expireAt(until, key)
-	return true
 }
 
 // hasKeyWith reports whether the table has a key with a prefix.

@@ -214,9 +214,6 @@ func (x *Executor) extendKey(key string) bool {
 	if strings.HasPrefix(key, keyDebounce) {
 		return x.extendDebounce(key)
 	}
-	if strings.HasPrefix(key, keyRequests) {
-		return x.extendRequests(key)
-	}
 	if strings.HasPrefix(key, keySuperseded) {
 		return x.extendSuperseded(key)
 	}

@@ -50,20 +50,30 @@ func AppendKeySum(extension []byte, sum uint64) []byte {
 
 // Requests counts how often a run has asked for an approval under each name. It lists hashes of the names with their
 // counts, the latest last. The journal cannot count them, because each round begins a new one.
+//
+// A run that lives for ever may give each request a new name, so Bounded drops the oldest. An element for the empty
+// name keeps the highest dropped count, from which all names that are not listed count on. So no number comes twice.
 type Requests string
 
-// maxRequestNames is how many names Requests has. A run that lives for ever may give each request a new name.
-const maxRequestNames = 256
+// maxRequestNames is how many names a bounded Requests has.
+const maxRequestNames = 4096
 
 // requestSize is the size of one element of Requests, in bytes: a hash and a count.
 const requestSize = 8 + 4
 
-// Count returns the number of the last request under a name, or 0.
+// Count returns the number after which the next request under a name comes.
 func (all Requests) Count(name string) int {
 	at := all.find(name)
 	if at < 0 {
+		at = all.find("")
+	}
+	if at < 0 {
 		return 0
 	}
+	return all.countAt(at)
+}
+
+func (all Requests) countAt(at int) int {
 	return int(binary.LittleEndian.Uint32([]byte(all[at+8 : at+requestSize])))
 }
 
@@ -71,10 +81,22 @@ func (all Requests) Count(name string) int {
 func (all Requests) With(name string, count int) Requests {
 	if at := all.find(name); at >= 0 {
 		all = all[:at] + all[at+requestSize:]
-	} else if len(all) >= maxRequestNames*requestSize {
-		all = all[requestSize:]
 	}
 	return Requests(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64([]byte(all), InputSum(name, nil)), uint32(count)))
+}
+
+// Bounded returns the list as a later round gets it. Within a round no name may be dropped, or its numbers would jump.
+func (all Requests) Bounded() Requests {
+	excess := len(all) - maxRequestNames*requestSize
+	if excess <= 0 {
+		return all
+	}
+
+	highest := all.Count("")
+	for at := 0; at < excess; at += requestSize {
+		highest = max(highest, all.countAt(at))
+	}
+	return all[excess:].With("", highest)
 }
 
 // find returns the offset of a name's element, or -1.

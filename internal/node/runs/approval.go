@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -24,8 +25,9 @@ import (
 // that the sender learns of it.
 //
 // The journal has all of them under the first name, as in release 0.5.0, so either release replays the other's. An owner
-// of that release also waits only for the first name. While one may get the run, a decision is sent under that name, and
-// has its number only in its value.
+// of that release also waits only for the first name. Such an owner may join at any time, so a decision is sent under
+// that name, and the owner renames it by the number in its value. Only a run that has a stale decision pending needs
+// the numbered name to wake.
 
 // approvalPrefix begins the name of the signals that carry an approval or a refusal.
 const approvalPrefix = "approve "
@@ -99,7 +101,7 @@ func (ds *durableState) awaitedSignals(q *SignalQuery, isNew bool) []string {
 		request++
 	}
 	ds.Requests = ds.Requests.With(first, request)
-	ds.ensureTalk().Requests = ds.Requests
+	ds.ensureTalk().Requests = ds.Requests.Bounded()
 
 	for i := range ds.Signals {
 		ds.numberDecision(&ds.Signals[i])
@@ -109,6 +111,9 @@ func (ds *durableState) awaitedSignals(q *SignalQuery, isNew bool) []string {
 
 // numberDecision renames a decision that was sent under the first name, if it is about the latest request.
 func (ds *durableState) numberDecision(s *journal.Signal) {
+	if !strings.HasPrefix(s.Name, approvalPrefix) || journaledName(s.Name) != s.Name {
+		return
+	}
 	if request := ds.Requests.Count(s.Name); request > 1 && decisionIn(s.Value).Request == request {
 		s.Name = numberedSignal(s.Name, request)
 	}
@@ -198,22 +203,58 @@ func (f Finder) Approve(ctx context.Context, id record.RunID, name string, a rec
 		return err
 	}
 
-	// A suspended run wakes only for the names that it waits for.
-	wakesForFirst, wakesForNumber := slices.Contains(v.Waits, first), awaitsLaterRequest(v.Waits, first)
-	if wakesForFirst == wakesForNumber && !f.Durable.HasOlderOwner(v.Kind) || wakesForNumber && !wakesForFirst {
-		s.Name = numberedSignal(first, request)
-	}
-
-	// The ID admits one decision for each request, also before the run has taken it. No ID of a user has a space.
 	sum := runlog.InputSum(string(s.Value), nil)
 	if a.Request == 0 {
 		sum = rand.Uint64()
 	}
-	m := runlog.Message{Name: s.Name, Value: s.Value, ID: fmt.Sprintf("%d %d %s", v.Round, request, s.Name), Sums: taskqueue.Sums("").Add(sum)}
-	if err = f.Durable.TellOrSignal(ctx, string(id), &m); errors.Is(err, fault.ErrConflict) {
-		return requestOverError(id, name, request, request+1)
+	send := func(signal string) error {
+		// The ID admits one decision for each request, also before the run has taken it. No ID of a user has a space.
+		m := runlog.Message{Name: signal, Value: s.Value, ID: fmt.Sprintf("%d %d %s", v.Round, request, signal), Sums: taskqueue.Sums("").Add(sum)}
+		err := f.Durable.TellOrSignal(ctx, string(id), &m)
+		if errors.Is(err, fault.ErrConflict) {
+			return requestOverError(id, name, request, request+1)
+		}
+		return err
 	}
-	return err
+
+	if !wakesOnlyForNumber(&v, first, request) {
+		if err := send(first); err != nil || request == 1 || slices.Contains(v.Waits, first) {
+			return err
+		}
+		if missed, err := f.hasMissedDecision(ctx, id, first, request); !missed {
+			return err
+		}
+	}
+	return send(numberedSignal(first, request))
+}
+
+// wakesOnlyForNumber reports whether a run is suspended for a request, but not for its first name: see awaitFirstNames.
+func wakesOnlyForNumber(v *runlog.View, first string, request int) bool {
+	return slices.Contains(v.Waits, numberedSignal(first, request)) && !slices.Contains(v.Waits, first)
+}
+
+// An owner may have sent its suspension just before it got a decision. The sender of that looks so often for the
+// suspension, unless the run takes the decision.
+const (
+	suspensionChecks     = 40
+	suspensionCheckPause = 50 * time.Millisecond
+)
+
+// hasMissedDecision reports whether a run was suspended although the decision under the first name is pending.
+func (f Finder) hasMissedDecision(ctx context.Context, id record.RunID, first string, request int) (bool, error) {
+	for range suspensionChecks {
+		v, err := f.Durable.Inspect(ctx, string(id))
+		if errors.Is(err, fault.ErrNoRun) { // it has ended, and was not retained
+			return false, nil
+		} else if err != nil {
+			return false, fmt.Errorf("%w: the decision is stored, but may not have woken run %s: %w", fault.ErrUnknown, id, err)
+		}
+		if _, next := endedRequests(&v, first); next > request || v.State != taskqueue.Leased {
+			return wakesOnlyForNumber(&v, first, request), nil
+		}
+		time.Sleep(suspensionCheckPause) // the next Inspect notices the end of ctx
+	}
+	return false, nil
 }
 
 func requestOverError(id record.RunID, name string, request, next int) error {

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/distgear/distgear/audit"
@@ -13,7 +12,6 @@ import (
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
-	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/net/seal"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/runs/journal"
@@ -39,12 +37,6 @@ func (c *Client) TellOrSignal(ctx context.Context, id string, m *runlog.Message)
 		return c.Signal(ctx, id, journal.Signal{Name: m.Name, Value: m.Value})
 	}
 	return err
-}
-
-// HasOlderOwner reports whether a node of release 0.5.0 handles an event. Such a node announces no traits.
-func (c *Client) HasOlderOwner(event string) bool {
-	isOlder := func(m *members.Member) bool { return !slices.ContainsFunc(m.Kinds, members.IsTraits) }
-	return !c.node.IsAlone && slices.ContainsFunc(c.node.MembersHandling(event), isOlder)
 }
 
 // sendMessage sends a message, again if the session is lost, and returns the ledger's answer. m.Sums are plain.

@@ -7,12 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/distgear/distgear"
-	"github.com/distgear/distgear/internal/net/membership/members"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -134,7 +131,7 @@ func TestApproval_DoesNotReachTheNextRunWithItsID(t *testing.T) {
 	}
 }
 
-// An owner of release 0.5.0 announces no traits, and waits for each request under the name of the first.
+// An owner of release 0.5.0 waits for each request under the name of the first.
 func TestApproval_ReachesAnOwnerThatKnowsNoNumbers(t *testing.T) {
 	for name, c := range map[string]struct {
 		oldAsks, oldResumes bool
@@ -159,14 +156,7 @@ func TestApproval_ReachesAnOwnerThatKnowsNoNumbers(t *testing.T) {
 					}
 					return 0, err
 				}}
-				n, ctx := start(testcluster.AtMinLevel(testcluster.Handling(twice))), t.Context()
-				synctest.Wait()
-				nodeapi.Of(n).MembersHandling = func(kind string) []*members.Member {
-					if kind != "twice" {
-						return nil
-					}
-					return []*members.Member{{Kinds: []string{kind}}}
-				}
+				n, ctx := start.Handling(twice), t.Context()
 
 				isOld.Store(c.oldAsks)
 				must.Raise(t, n, twice, 0, distgear.ID("a"))
@@ -180,6 +170,81 @@ func TestApproval_ReachesAnOwnerThatKnowsNoNumbers(t *testing.T) {
 				must.Equal(t, "state", run.State, record.OK)
 				must.Equal(t, "signals that were not taken", len(run.Untaken), 0)
 			})
+		})
+	}
+}
+
+func TestApproval_DoesNotReachARunYearsLater(t *testing.T) {
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
+		n, ctx := start.Handling(assistant), t.Context()
+		must.Result(t, must.Raise(t, n, assistant, []string{"list"}, distgear.ID("a")))
+		time.Sleep(3 * 366 * 24 * time.Hour)
+
+		must.Raise(t, n, assistant, []string{"delete"}, distgear.ID("a"))
+		must.Fail(t, n.ApproveRun(ctx, "a", "tool", record.Approval{Approved: true}), distgear.ErrConflict, "Request: 2")
+		must.OK(t, n.ApproveRun(ctx, "a", "tool", record.Approval{Request: 2}))
+	})
+}
+
+func TestApproval_IsCountedAmongManyNames(t *testing.T) {
+	for name, c := range map[string]struct{ others, perRound int }{
+		"in one round":               {300, 1000},
+		"in many rounds":             {300, 50},
+		"beyond the remembered ones": {4200, 50},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
+				// The first and the last request have one name, and all but the last time out.
+				many := &distgear.Event[int, string]{Name: "many", Durable: true, On: func(ctx context.Context, r *distgear.Run, from int) (string, error) {
+					for i := from; i <= c.others; i++ {
+						if i == from+c.perRound {
+							return "", r.Continue(i)
+						}
+						asking, cancel := context.WithTimeout(ctx, time.Millisecond)
+						_, _ = r.Approve(asking, fmt.Sprint("tool", i))
+						cancel()
+					}
+					if from > 0 && from <= c.others {
+						return "", r.Continue(c.others + 1)
+					}
+					a, err := r.Approve(ctx, "tool0")
+					return a.By, err
+				}}
+				n, ctx := start.Handling(many), t.Context()
+
+				f := must.Raise(t, n, many, 0, distgear.ID("a"))
+				time.Sleep(time.Hour)
+				wantWait(t, n, "approve tool0 (request 2)")
+				must.Fail(t, n.ApproveRun(ctx, "a", "tool0", record.Approval{By: "ann"}), distgear.ErrConflict, "Request: 2")
+				must.OK(t, n.ApproveRun(ctx, "a", "tool0", record.Approval{By: "bob", Request: 2}))
+				must.Equal(t, "decision", must.Result(t, f), "bob")
+			})
+		})
+	}
+}
+
+func TestApproval_WakesARunThatIsSuspendedWhileItTravels(t *testing.T) {
+	twice := &distgear.Event[int, string]{Name: "twice", Durable: true, On: func(ctx context.Context, r *distgear.Run, _ int) (string, error) {
+		_, _ = r.Approve(ctx, "tool")
+		a, err := r.Approve(ctx, "tool")
+		return a.By, err
+	}}
+
+	for pause := time.Duration(0); pause <= time.Second; pause += 250 * time.Millisecond {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			hub, ctx := network.StartHub("hub", time.Minute, twice), t.Context()
+			far := network.JoinHub(hub, "far")
+			must.FindRun(t, far, must.Raise(t, hub, twice, 0, distgear.ID("a")).ID())
+			network.Delay("far", 200*time.Millisecond)
+
+			// With a stale decision pending, the run does not wake for the first name.
+			must.OK(t, hub.ApproveRun(ctx, "a", "tool", record.Approval{}))
+			must.OK(t, hub.TellRun(ctx, "a", distgear.Signal{Name: "approve tool", Value: record.Approval{}}))
+			time.Sleep(pause)
+			must.OK(t, far.ApproveRun(ctx, "a", "tool", record.Approval{By: "bob", Request: 2}))
+
+			time.Sleep(suspension)
+			must.Equal(t, fmt.Sprint("state after a pause of ", pause), must.FindRun(t, hub, "a").State, record.OK)
 		})
 	}
 }
