@@ -127,7 +127,7 @@ type durableEvent interface {
 }
 
 // Handle adds handlers to the node. When it returns, the hub knows of them; a hub that cannot be
-// reached is informed later.
+// reached is informed later, and the node takes no runs or tasks until then.
 //
 // If any handler is invalid, none is added, and the error wraps [ErrInvalid] and lists all
 // problems. It wraps [ErrRefused] if another node has an unrelated handler of the same name: see
@@ -144,8 +144,8 @@ func (n *Node) Handle(hs ...Handler) error {
 
 	n.announceKinds()
 
-	// Not while the node is joining: Join does this when it is ready.
-	if n.session.Load() != nil || n.api.Ledger != nil && n.endpoint == nil {
+	// Join does this when it is ready, and judgeClaimsLate when the hub has responded.
+	if n.session.Load() != nil && n.claims.unjudged.Load() == 0 || n.api.Ledger != nil && n.endpoint == nil {
 		n.offerToLedger()
 	}
 	return nil
@@ -226,8 +226,14 @@ func (n *Node) announceKinds() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 	defer cancel()
-	if err := s.SetKinds(ctx); err != nil {
+	err := s.SetKinds(ctx)
+	if err != nil {
 		n.cfg.Logger.Warn("the hub does not know of new handlers yet", "err", err)
+	}
+
+	// The session may outlast the outage, and then no join brings the kinds.
+	if errors.Is(err, context.DeadlineExceeded) {
+		n.durableRuns.Background(func(ctx context.Context) { _ = s.SetKinds(ctx) }) // claimNames handles a refusal
 	}
 }
 

@@ -326,6 +326,7 @@ func (n *Node) connect(ctx context.Context) (err error) {
 		Level:          uint8(proto.MaxLevel),
 		OnOtherHistory: n.runs.Outcomes.Reset,
 		OnStranger:     n.leaveAsStranger,
+		HasNewTraits:   n.claims.hasNew,
 	})
 	if refused, ok := errors.AsType[*membership.RefusedError](err); ok {
 		return fmt.Errorf("%w: %w", ErrRefused, refused)

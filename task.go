@@ -45,7 +45,7 @@ func (n *Node) newExecution() nodeapi.Execution {
 		LiveMembers: func() []*members.Member {
 			return slices.DeleteFunc(n.placement.Members(), func(m *members.Member) bool { return !m.State.Live() })
 		},
-		LeaseValid: func() bool { s := n.session.Load(); return s == nil || s.Valid(time.Now()) },
+		LeaseValid: n.mayTakeWork,
 	}
 }
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"reflect"
 	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distgear/distgear/internal/base/codec"
@@ -47,6 +49,9 @@ func traitKinds(prefix string, hs []Handler) (kinds []string) {
 			function, input, result, sharesName := d.describe()
 			traits.Package, traits.Result = packageOf(function), resultTrait(result)
 			traits.Type, traits.Shape = inputTraits(input)
+			if program == unnamedProgram {
+				traits.Program = fileOf(function)
+			}
 			if sharesName { // unknown traits differ from none
 				traits = members.Traits{}
 			}
@@ -61,13 +66,26 @@ func traitKinds(prefix string, hs []Handler) (kinds []string) {
 	return kinds
 }
 
+// unnamedProgram is the import path of every program that was built from a list of files, as by `go run main.go`.
+const unnamedProgram = "command-line-arguments"
+
+// fileOf returns the name of a function's source file, with the last element of its directory.
+func fileOf(function any) string {
+	f := runtime.FuncForPC(reflect.ValueOf(function).Pointer())
+	if f == nil { // the handler is invalid
+		return ""
+	}
+	file, _ := f.FileLine(f.Entry())
+	return path.Join(path.Base(path.Dir(file)), path.Base(file))
+}
+
 // packageOf returns the import path of a function's package. It returns "" for package main, which every program has.
 func packageOf(function any) string {
 	name, _, _ := strings.Cut(runtime.FuncForPC(reflect.ValueOf(function).Pointer()).Name(), "[")
 	directory := strings.LastIndex(name, "/") + 1
 	base, _, _ := strings.Cut(name[directory:], ".")
-	if path := name[:directory] + base; path != "main" {
-		return path
+	if imported := name[:directory] + base; imported != "main" {
+		return imported
 	}
 	return ""
 }
@@ -124,9 +142,15 @@ func withoutTraits(kinds []string) []string {
 
 // nameClaims are the kinds with the traits of a node's handlers, and of the actions of its workers.
 type nameClaims struct {
+	asking   atomic.Int32 // calls of claimNames that wait for the hub
+	unjudged atomic.Int32 // claims that the hub has not accepted, although their handlers were added
+
 	mu    sync.Mutex
 	kinds []string // once for each claim
 }
+
+// hasNew reports whether the node has claims that no hub has accepted.
+func (c *nameClaims) hasNew() bool { return c.asking.Load()+c.unjudged.Load() > 0 }
 
 func (c *nameClaims) list() []string {
 	c.mu.Lock()
@@ -150,40 +174,82 @@ func (c *nameClaims) remove(kinds []string) {
 }
 
 // claimNames announces the traits of handlers before the node offers them. It returns ErrRefused if another node has
-// an unrelated handler under one of their names. While the node joins, its request has the traits.
+// an unrelated handler under one of their names. While the node joins, its request has the traits. If the hub does not
+// respond, the node takes no work until it has: see mayTakeWork.
 func (n *Node) claimNames(prefix string, hs []Handler) (release func(), err error) {
-	if n.cfg.isAlone() {
+	if n.cfg.isAlone() && n.cfg.Dir == "" {
 		return releaseNothing, nil
 	}
 
 	kinds := traitKinds(prefix, hs)
+	n.claims.asking.Add(1)
+	defer n.claims.asking.Add(-1)
 	n.claims.add(kinds)
 	release = sync.OnceFunc(func() { n.claims.remove(kinds) })
 
 	s := n.session.Load()
-	if len(kinds) == 0 || s == nil || !s.Valid(time.Now()) {
+	if len(kinds) == 0 || s == nil {
 		return release, nil
 	}
 
-	// The hub may also refuse the claim of another call, which then withdraws it.
 	ctx, cancel := context.WithTimeout(context.Background(), announceTimeout)
 	defer cancel()
+	if !s.Valid(time.Now()) {
+		cancel()
+	}
+
+	refused, err := judgeClaims(ctx, s, kinds)
+	switch {
+	case refused != nil:
+		release()
+		n.announceKinds() // the hub may have refused other changes together with these
+		return nil, fmt.Errorf("%w: %w", ErrRefused, refused)
+	case err != nil && !errors.Is(err, membership.ErrClosed):
+		n.claims.unjudged.Add(1)
+		n.durableRuns.Background(func(ctx context.Context) { n.judgeClaimsLate(ctx, s, kinds) })
+	}
+	return release, nil
+}
+
+// judgeClaims announces the node's kinds until the hub has accepted them, or has refused one of the given ones.
+func judgeClaims(ctx context.Context, s *membership.Session, kinds []string) (*membership.RefusedError, error) {
 	for {
-		refused, ok := errors.AsType[*membership.RefusedError](s.SetKinds(ctx))
-		if !ok || !strings.Contains(refused.Reason, members.StrangerText) {
-			return release, nil
+		err := s.SetKinds(ctx)
+		refused, ok := errors.AsType[*membership.RefusedError](err)
+		switch {
+		case !ok:
+			return nil, err
+		case !strings.Contains(refused.Reason, members.StrangerText): // announceKinds reports it
+			return nil, nil
+		case slices.ContainsFunc(kinds, func(kind string) bool { return members.IsRefusalOf(refused.Reason, kind) }):
+			return refused, nil
 		}
-		if slices.ContainsFunc(kinds, func(kind string) bool { return members.IsRefusalOf(refused.Reason, kind) }) {
-			release()
-			n.announceKinds() // the hub may have refused other changes together with these
-			return nil, fmt.Errorf("%w: %w", ErrRefused, refused)
-		}
+		// The hub has refused the claim of another call, which then withdraws it or leaves.
 	}
 }
 
+// judgeClaimsLate is judgeClaims for handlers that were added without the hub's response.
+func (n *Node) judgeClaimsLate(ctx context.Context, s *membership.Session, kinds []string) {
+	switch refused, err := judgeClaims(ctx, s, kinds); {
+	case refused != nil:
+		n.leaveAsStranger(refused.Reason)
+	case err == nil && !n.draining.Load(): // a draining node announces no traits
+		n.claims.unjudged.Add(-1)
+		n.offerToLedger()
+	}
+}
+
+// mayTakeWork reports whether the node has a session in which the hub has accepted all its handlers. The ledger does
+// not know of either, and leases runs and tasks to any node that offers their names.
+func (n *Node) mayTakeWork() bool {
+	s := n.session.Load()
+	return s == nil || s.Valid(time.Now()) && n.claims.unjudged.Load() == 0
+}
+
 // leaveAsStranger implements membership.Config.OnStranger. A node that merely stayed outside the membership would
-// still get durable work from the ledger.
+// still get leases from the ledger, and would delay their work.
 func (n *Node) leaveAsStranger(reason string) {
+	n.claims.unjudged.Add(1) // the hub admits the node again while it drains
 	n.cfg.Logger.Error("this node leaves, because the hub does not admit it again", "reason", reason)
 	go func() { // Leave waits for all other goroutines of the node, and Done reports its end
 		ctx, cancel := context.WithTimeout(context.Background(), hubTimeout)

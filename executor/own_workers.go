@@ -18,15 +18,22 @@ type ownWorkers struct {
 	byAction  map[string]*tasks.Worker // empty while workCalls is positive
 }
 
-// serve starts a worker for an action, unless it has one or Work is running.
-func (o *ownWorkers) serve(e *core, name string, action any) {
+// serve starts a worker for an action, unless it has one or Work is running. It returns an error if the
+// directory has the work of an unrelated action with that name.
+func (o *ownWorkers) serve(e *core, name string, action any) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.workCalls > 0 || o.byAction[name] != nil {
-		return
+		return nil
 	}
 
-	w := tasks.NewWorker(e.api, runtime.GOMAXPROCS(0), map[string]any{name: action}, false)
+	actions := map[string]any{name: action}
+	release, err := e.api.ClaimActions(e.name, actions)
+	if err != nil {
+		return err
+	}
+
+	w := tasks.NewWorker(e.api, runtime.GOMAXPROCS(0), actions, false)
 	if o.byAction == nil {
 		o.byAction = make(map[string]*tasks.Worker)
 	}
@@ -36,6 +43,7 @@ func (o *ownWorkers) serve(e *core, name string, action any) {
 	delist := w.Enlist()
 	go func() {
 		defer delist()
+		defer release()
 		detach := e.queue.AddWorker(w)
 		<-w.Closed()
 
@@ -53,6 +61,7 @@ func (o *ownWorkers) serve(e *core, name string, action any) {
 		defer cancel()
 		detach(detachCtx)
 	}()
+	return nil
 }
 
 // giveWay closes the workers, and starts no others until end is called.

@@ -47,7 +47,9 @@ type cachedAction struct{ action, prepared any }
 func prepareAction[In, Out any](e *core, a *distgear.Action[In, Out]) *preparedAction[In, Out] {
 	p := findPrepared(e, a)
 	if e.own != nil && p.err == nil {
-		e.own.serve(e, a.Name, a)
+		if err := e.own.serve(e, a.Name, a); err != nil {
+			return &preparedAction[In, Out]{action: a, spec: p.spec, inCodec: p.inCodec, outCodec: p.outCodec, err: err}
+		}
 	}
 	return p
 }

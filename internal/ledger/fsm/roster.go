@@ -37,7 +37,9 @@ func (s *State) applyDecisions(decisions []byte) {
 		return
 	}
 
-	s.roster.SetKeepingHolders(s.rules.Strict)
+	if s.rules.Strict {
+		s.roster.KeepHolders(s.HasWork)
+	}
 	s.roster.Apply(&d)
 	for i := range d.Changes {
 		s.rememberKinds(d.Changes[i].Member.Kinds)

@@ -144,7 +144,7 @@ func (b *beater) sendNext() time.Duration {
 			Rev: rev, Kinds: s.cfg.Kinds(), Load: s.currentLoad(),
 		},
 	}
-	if s.currentStatus().admitted && s.Valid(time.Now()) {
+	if s.currentStatus().admitted && s.Valid(time.Now()) && (s.cfg.HasNewTraits == nil || !s.cfg.HasNewTraits()) {
 		q.Resume = true
 		if !b.omitKnown && !s.cfg.Conn.Confined() { // a confined node cannot vouch for others
 			q.Known = s.knownMembers()

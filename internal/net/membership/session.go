@@ -43,6 +43,10 @@ type Config struct {
 	// under one of its names. It must be quick.
 	OnStranger func(reason string)
 
+	// HasNewTraits reports whether Kinds has traits that no hub has accepted. A hub that starts empty takes those of
+	// a resumed session for accepted, so the node then begins a new one. nil means false.
+	HasNewTraits func() bool
+
 	Level          uint8  // the highest feature level that the node understands
 	OnOtherHistory func() // the hub was restored or has started empty, and lacks what it had; must be quick
 }

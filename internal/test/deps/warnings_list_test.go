@@ -13,7 +13,7 @@ const (
 
 var harmlessWarnings = []harmlessWarning{
 	{".", "w", "Join logs the warnings of package settings, which have their own rows"},
-	{".", "the hub does not know of new handlers yet", "the hub gets them with the next join; until then, work for them waits or fails as never run"},
+	{".", "the hub does not know of new handlers yet", "the node sends them again until the hub has them; until then, work for them waits or fails as never run"},
 	{".", "an event of the hub is durable", "only a changed program that a rights file admits could forge such a run, and the library itself refuses to raise it"},
 	{".", "left without releasing what the program holds", "the holder's channel Lost was closed first, and the next holder gets a higher fencing token"},
 

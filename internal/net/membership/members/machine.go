@@ -23,8 +23,8 @@ type Config struct {
 	Init  time.Duration // how long the init event of one member may take, retries included; zero: 30 s
 	Grace time.Duration // extra silence allowed at first to members restored from a Roster; zero: none
 
-	// HasWork reports whether work is stored for a handler with one of the names. It is called only for a member that
-	// brings an unrelated handler. nil: no work is stored.
+	// HasWork reports whether work is stored for a handler with one of the names. It is called rarely: for a member that
+	// brings an unrelated handler, and to forget names. nil: no work is stored.
 	HasWork func(handlers []string) bool
 }
 
@@ -211,6 +211,9 @@ func (m *Machine) Join(now time.Time, q Request) (Member, []Effect, error) {
 		rev:      q.Rev,
 		resume:   resume,
 	}
+	if resume {
+		r.kindsAt = inheritedKinds
+	}
 	m.removeRecord(q.Life)
 	m.addRecord(r)
 
@@ -286,7 +289,7 @@ func (m *Machine) setKinds(r *record, kinds []string, rev uint64) {
 	if !slices.Equal(kinds, r.member.Kinds) {
 		before := r.member
 		r.member.Kinds, r.kindsAt = kinds, m.now
-		m.holders = m.holders.noteChange(&before, &r.member)
+		m.holders = m.holders.noteChange(&before, &r.member, m.cfg.HasWork)
 		m.emitChange(r)
 	}
 }
@@ -620,7 +623,7 @@ func (m *Machine) admit(r *record) {
 // endSession ends a session, passes on its name and its jobs, and raises the loss event if an
 // admitted member was lost.
 func (m *Machine) endSession(r *record, s State, reason string) {
-	m.holders = m.holders.noteChange(&r.member, &Member{})
+	m.holders = m.holders.noteChange(&r.member, &Member{}, m.cfg.HasWork)
 	r.member.State, r.member.Since, r.member.Reason = s, wallTime(m.lastCall), reason
 	r.endedAt, r.initRaised, r.initJob = m.now, false, job{}
 	m.emitChange(r)

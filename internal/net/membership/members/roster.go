@@ -30,7 +30,7 @@ type Roster struct {
 	weight      int                // of recent
 	holders     holders
 
-	keepsHolders bool // see SetKeepingHolders
+	hasWork func(handlers []string) bool // see KeepHolders; nil: none are kept
 }
 
 const (
@@ -46,8 +46,9 @@ func (r *Roster) Version() uint64 { return r.version }
 // Len returns the number of remembered sessions.
 func (r *Roster) Len() int { return len(r.lives) }
 
-// SetKeepingHolders says whether the changes that follow record who gives up a name. It is not part of the state.
-func (r *Roster) SetKeepingHolders(on bool) { r.keepsHolders = on }
+// KeepHolders makes the changes that follow record who gives up a name. hasWork is Config.HasWork, and is not part of
+// the state.
+func (r *Roster) KeepHolders(hasWork func(handlers []string) bool) { r.hasWork = hasWork }
 
 // Apply applies decisions. It skips changes that are malformed or out of sequence, and does not keep
 // loads.
@@ -75,8 +76,8 @@ func (r *Roster) applyChange(c *Changed) {
 		return
 	}
 
-	if before := r.lives[m.Life].Member; r.keepsHolders {
-		r.holders = r.holders.noteChange(&before, m)
+	if before := r.lives[m.Life].Member; r.hasWork != nil {
+		r.holders = r.holders.noteChange(&before, m, r.hasWork)
 	}
 	if r.lives == nil {
 		r.lives = make(map[uint64]Changed)
@@ -181,6 +182,7 @@ func (r *Roster) sorted() []Changed {
 // Clone returns an independent copy.
 func (r *Roster) Clone() *Roster {
 	c := *r
+	c.hasWork = nil // it reads the state of the original's host
 	c.lives = make(map[uint64]Changed, len(r.lives))
 	for life, m := range r.lives {
 		c.lives[life] = m

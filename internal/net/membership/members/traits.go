@@ -109,22 +109,24 @@ type holder struct {
 	Traits string `json:"traits"` // encoded
 }
 
-// maxHolders is how many names have a holder. Only a program that makes up names can reach it.
-const maxHolders = 10_000
+// holdersPerSweep is by how many names the holders grow before those without work are forgotten. Only a program that
+// makes up names reaches it.
+const holdersPerSweep = 10_000
 
 // noteChange records the names that a member gives up with a change. It returns the map, which it makes if it is nil.
-func (all holders) noteChange(before, after *Member) holders {
+// hasWork is Config.HasWork.
+func (all holders) noteChange(before, after *Member, hasWork func([]string) bool) holders {
 	if before.State != Alive && before.State != Suspect {
 		return all
 	}
 
+	sweeps := len(all) / holdersPerSweep
 	for _, kind := range before.Kinds {
 		name, encoded, ok := cutTraits(kind)
 		if !ok {
 			continue
 		}
-		_, stays := slices.BinarySearch(after.Kinds, kind)
-		if _, known := all[name]; stays && after.State.Live() || !known && len(all) >= maxHolders {
+		if _, stays := slices.BinarySearch(after.Kinds, kind); stays && after.State.Live() {
 			continue
 		}
 
@@ -133,7 +135,29 @@ func (all holders) noteChange(before, after *Member) holders {
 		}
 		all[name] = holder{before.Life, encoded}
 	}
+
+	if len(all)/holdersPerSweep > sweeps {
+		byLife := map[uint64][]string{}
+		for name, h := range all {
+			byLife[h.Life] = append(byLife[h.Life], name)
+		}
+		all.forgetIdle(slices.Collect(maps.Values(byLife)), hasWork)
+	}
 	return all
+}
+
+// forgetIdle forgets the names of each life that has no work. It bisects, because each call of hasWork reads all tasks.
+// The result does not depend on the order of the lives.
+func (all holders) forgetIdle(lives [][]string, hasWork func([]string) bool) {
+	switch names := slices.Concat(lives...); {
+	case hasWork == nil || !hasWork(names):
+		for _, name := range names {
+			delete(all, name)
+		}
+	case len(lives) > 1:
+		all.forgetIdle(lives[:len(lives)/2], hasWork)
+		all.forgetIdle(lives[len(lives)/2:], hasWork)
+	}
 }
 
 // handlersOf returns the hashed traits of the handlers whose last holder is a life, by name.
@@ -217,11 +241,14 @@ func areUnrelated(a, b Traits, company vote) bool {
 	return votes[differs] >= 2 && votes[differs] > votes[agrees]
 }
 
+// inheritedKinds is the record.kindsAt of a member whose kinds an earlier hub has accepted.
+const inheritedKinds time.Duration = 0
+
 // joinFault is strangerFault for a request to join. old is the record of its life, or nil.
 func (m *Machine) joinFault(q *Request, old *record) string {
 	switch {
-	case old == nil && q.Resume: // an earlier hub has judged the member
-		return ""
+	case q.Resume && (old == nil || old.adopted): // an earlier hub has compared the member with its own members
+		return m.strangerFault(q.Name, q.Kinds, nil, inheritedKinds+1)
 	case old == nil:
 		return m.strangerFault(q.Name, q.Kinds, nil, 0)
 	case old.member.State.Live() && q.Rev <= old.rev:
@@ -260,13 +287,17 @@ func (m *Machine) strangerFault(name string, kinds, had []string, since time.Dur
 
 		theirs := parseTraits(other.Kinds)
 		company := compareCompany(ours, theirs)
-		isJudged := other.Name != name && r.kindsAt >= since // the same name is an earlier process
+
+		// A member with the same name is an earlier process, which leaves only its stored work.
+		isJudged := func() bool {
+			return r.kindsAt >= since && (other.Name != name || m.cfg.HasWork != nil && m.cfg.HasWork(slices.Collect(maps.Keys(theirs))))
+		}
 		for handler, traits := range added {
 			rival, ok := theirs[handler]
 			if !ok {
 				continue
 			}
-			if delete(vacant, handler); isJudged && areUnrelated(traits, rival, company) {
+			if delete(vacant, handler); areUnrelated(traits, rival, company) && isJudged() {
 				faults = append(faults, fmt.Sprintf("node %s has %s %q, and each would get the other's work: rename one of them; "+
 					"if both are meant to do the same work, add SharesName: true to either", other.Name, StrangerText, handler))
 			}
@@ -302,8 +333,8 @@ func (m *Machine) formerHolderFault(ours, vacant map[string]Traits) string {
 
 		// An open run of the holder may call any of its actions later.
 		if m.cfg.HasWork(slices.Collect(maps.Keys(theirs))) {
-			return fmt.Sprintf("the hub has work of a program that had %s %q, and this one would get it: rename the handler; "+
-				"if it is meant to do that work, add SharesName: true to it", StrangerText, name)
+			return fmt.Sprintf("the hub has work of a program that had %s %q, and this one would get it: rename the handler, "+
+				"or use another Dir or Cluster; if it is meant to do that work, add SharesName: true to it", StrangerText, name)
 		}
 		idle[h.Life] = true
 	}

@@ -1,6 +1,8 @@
 package members
 
 import (
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -64,7 +66,7 @@ var (
 
 func TestTraits_OfALostMemberOutlastItsHub(t *testing.T) {
 	var roster, restored Roster
-	roster.SetKeepingHolders(true)
+	roster.KeepHolders(func([]string) bool { return true })
 	shop := Member{Name: "shop", Life: 1, Incarnation: 1, State: Alive, Kinds: mailKinds}
 	lost := shop
 	lost.State = Lost
@@ -99,5 +101,62 @@ func TestTraits_AMemberThatWasCutOffLosesATakenName(t *testing.T) {
 	}
 	if _, _, err := m.Join(now, shop); err == nil {
 		t.Error("the lost member has joined again beside an unrelated handler")
+	}
+}
+
+func TestTraits_OfAnEarlierProcessWithTheSameNameCountWhileItHasWork(t *testing.T) {
+	for _, hasWork := range []bool{true, false} {
+		now := time.Unix(1000, 0)
+		m := New(Config{HasWork: func([]string) bool { return hasWork }}, now)
+		if _, _, err := m.Join(now, Request{Name: "app", Life: 1, Kinds: mailKinds}); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := m.Join(now, Request{Name: "app", Life: 2, Kinds: alarmKinds}); (err != nil) != hasWork {
+			t.Errorf("with work: %v; the error: %v", hasWork, err)
+		}
+	}
+}
+
+func TestTraits_AMemberThatResumesLosesANameThatWasTakenAtTheNewHub(t *testing.T) {
+	for _, rivalResumes := range []bool{true, false} {
+		now := time.Unix(1000, 0)
+		m := New(Config{TTL: time.Second}, now)
+		now = now.Add(time.Millisecond)
+		if _, _, err := m.Join(now, Request{Name: "ops", Life: 2, Kinds: alarmKinds, Resume: rivalResumes}); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := m.Join(now, Request{Name: "shop", Life: 1, Kinds: mailKinds, Resume: true}); (err == nil) != rivalResumes {
+			t.Errorf("the earlier hub has judged both: %v; the error: %v", rivalResumes, err)
+		}
+	}
+}
+
+func TestTraits_AreRememberedAmongAnyNumberOfNames(t *testing.T) {
+	now := time.Unix(1000, 0)
+	m := New(Config{HasWork: func(names []string) bool { return slices.Contains(names, "notify") }}, now)
+	joinAndEnd := func(life uint64, kinds []string) {
+		if _, _, err := m.Join(now, Request{Name: "node" + strconv.FormatUint(life, 10), Life: life, Kinds: kinds}); err != nil {
+			t.Fatal(err)
+		}
+		m.End(now, life)
+	}
+
+	const perLife = 100
+	for life := range uint64(2 * holdersPerSweep / perLife) {
+		var kinds []string
+		for i := range uint64(perLife) {
+			kinds = append(kinds, Traits{}.Kind(strconv.FormatUint(life*perLife+i, 10)))
+		}
+		joinAndEnd(life+10, kinds)
+		if life == holdersPerSweep/perLife {
+			joinAndEnd(1, mailKinds)
+		}
+	}
+
+	if _, _, err := m.Join(now, Request{Name: "ops", Life: 2, Kinds: alarmKinds}); err == nil {
+		t.Error("an unrelated handler has got a name that has work")
+	}
+	if len(m.holders) > holdersPerSweep {
+		t.Errorf("%d names are remembered, of which one has work", len(m.holders))
 	}
 }

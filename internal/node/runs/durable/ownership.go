@@ -235,9 +235,31 @@ func (c *Client) localTime(at time.Time) time.Time {
 	return time.Now().Add(at.Sub(c.cfg.Now()))
 }
 
+// A run waits so many pauses for its node to be admitted. If it went back immediately, the ledger would lease it to
+// that node again without a pause.
+const (
+	admissionPauses = 20
+	admissionPause  = 50 * time.Millisecond
+)
+
+// awaitAdmission reports whether the node may take work, which it must not before the hub has accepted its handlers.
+func (r *ownedRun) awaitAdmission() bool {
+	for pauses := 0; !r.client.node.LeaseValid(); pauses++ {
+		if open, _ := r.status(); !open || pauses == admissionPauses {
+			return false
+		}
+		time.Sleep(admissionPause)
+	}
+	return true
+}
+
 // Run implements runner.Task. It calls the handler, and releases the run if the handler does not.
 func (r *ownedRun) Run() {
 	defer r.client.node.Release()
+	if !r.awaitAdmission() {
+		r.giveBack()
+		return
+	}
 	r.client.confirmStart(r.lease)
 
 	if err := r.openLease(); errors.Is(err, broker.ErrNoObject) || errors.Is(err, fault.ErrInvalid) {

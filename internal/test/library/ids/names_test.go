@@ -2,6 +2,7 @@ package ids_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,5 +122,94 @@ func TestName_ANodeLeavesIfItsNameWasTakenWhileItWasCutOff(t *testing.T) {
 		time.Sleep(time.Minute)
 		must.Fail(t, shop.Err(), distgear.ErrLeft)
 		must.OK(t, other.Err())
+	})
+}
+
+func TestName_StaysTakenInTheDirectoryOfALoneProcess(t *testing.T) {
+	dir := t.TempDir()
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx := t.Context()
+		config := func(hs ...distgear.Handler) distgear.Config {
+			return distgear.Config{Dir: dir, Handlers: hs, Logger: testcluster.Quiet()}
+		}
+
+		shop := network.Join(config(escalate[mail](), keyOf[int]()))
+		must.Raise(t, shop, escalate[mail](), mail{}, distgear.Delay(time.Hour))
+		submit(t, executor.Config{Durable: true}.New(shop, "pool"), notify[mail](), mail{}, executor.Delay(time.Hour))
+		must.OK(t, shop.Leave(ctx))
+
+		_, err := distgear.Join(network.Context(), config(escalate[alarm]()))
+		must.Fail(t, err, distgear.ErrRefused, `"escalate"`, "SharesName: true")
+
+		// A submission would start a worker for the stored task.
+		ops := network.Join(config())
+		_, err = executor.Submit(ctx, executor.Config{Durable: true}.New(ops, "pool"), notify[alarm](), alarm{})
+		must.Fail(t, err, distgear.ErrRefused, `"pool/notify"`)
+		must.OK(t, ops.Leave(ctx))
+
+		next := network.Join(config(escalate[alarm](), keyOf[int]())) // the next release of the shop
+		submit(t, executor.Config{Durable: true}.New(next, "pool"), notify[alarm](), alarm{})
+	})
+}
+
+func TestName_ANodeTakesNoWorkBeforeTheHubHasJudgedIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		ttl         time.Duration
+		handlesLate bool
+	}{
+		"its session has lapsed":         {ttl: time.Second},
+		"its announcement has timed out": {ttl: 10 * time.Minute, handlesLate: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				var taken atomic.Int32
+				stranger := escalate[mail]()
+				stranger.On = func(context.Context, *distgear.Run, mail) (int, error) { return int(taken.Add(1)), nil }
+
+				hub := network.StartHub("hub", c.ttl)
+				shop := network.JoinHub(hub, "shop")
+				if !c.handlesLate {
+					must.OK(t, shop.Handle(stranger))
+				}
+				time.Sleep(time.Second)
+				network.Cut("shop")
+				time.Sleep(5 * time.Second)
+
+				// The other program leaves its runs to whichever node offers the event next.
+				ops := network.JoinHub(hub, "ops", escalate[alarm](), notify[alarm]())
+				if c.handlesLate {
+					must.OK(t, shop.Handle(stranger))
+				}
+				must.OK(t, ops.Leave(t.Context()))
+				must.Raise(t, hub, escalate[alarm](), alarm{})
+
+				network.Heal("shop")
+				time.Sleep(time.Minute)
+				must.Equal(t, "runs that the stranger has taken", taken.Load(), 0)
+				must.Fail(t, shop.Err(), distgear.ErrLeft)
+			})
+		})
+	}
+}
+
+func TestName_IsAnnouncedWhenTheHubRespondsAgain(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		hub := network.StartHub("hub", 10*time.Minute)
+		shop := network.JoinHub(hub, "shop")
+		network.Cut("shop")
+		must.OK(t, shop.Handle(escalate[mail](), notify[mail]()))
+		f := must.Raise(t, hub, escalate[mail](), mail{})
+
+		network.Heal("shop")
+		time.Sleep(time.Minute)
+		must.Result(t, f)
+		_, err := notify[mail]().Call(t.Context(), hub, distgear.Any(), mail{})
+		must.OK(t, err)
+
+		// An announcement that still waits does not keep the node from leaving.
+		network.Cut("shop")
+		must.OK(t, shop.Handle(keyOf[int]()))
+		_ = shop.Leave(t.Context()) // the hub does not respond
+		must.Fail(t, shop.Err(), distgear.ErrLeft)
 	})
 }
