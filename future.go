@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
 
@@ -15,7 +17,8 @@ type Future[T any] struct {
 	out  T
 	err  error
 
-	waiters waiterCounter // nil unless a leaving node needs to know that the future is awaited
+	instance durable.Instance // of a durable run
+	waiters  waiterCounter    // nil unless a leaving node needs to know that the future is awaited
 }
 
 // A waiterCounter is notified when a caller begins or ends to wait for a future.
@@ -41,7 +44,7 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 	// A result that is ready wins over a context that has ended.
 	select {
 	case <-f.done:
-		return f.out, f.err
+		return f.out, runner.WatchError(ctx, f.err)
 	default:
 	}
 
@@ -51,7 +54,7 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 	}
 	select {
 	case <-f.done:
-		return f.out, f.err
+		return f.out, runner.WatchError(ctx, f.err)
 	case <-ctx.Done():
 		var none T
 		return none, context.Cause(ctx)

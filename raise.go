@@ -340,6 +340,9 @@ func (r *pendingRaise[Out]) RunJoined(id string) {
 	}
 }
 
+// SetInstance implements durable.InstanceReceiver.
+func (r *pendingRaise[Out]) SetInstance(run durable.Instance) { r.instance = run }
+
 // IsDurable implements durable.Caller.
 func (r *pendingRaise[Out]) IsDurable() bool { return r.isOfDurableRun }
 

@@ -2,12 +2,11 @@ package distgear
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/distgear/distgear/internal/base/binenc"
-	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/runner"
@@ -46,11 +45,18 @@ func (e *Event[In, Out]) raiseOnce(ctx context.Context, n *Node, in In, wanted s
 	}
 
 	var f *Future[Out]
-	id, err := nodeapi.ChangeOnce(ctx, "Event.Raise", []any{wanted, signal.ID, in}, func(ctx context.Context) (id []byte, err error) {
+	recorded, err := nodeapi.ChangeOnce(ctx, "Event.Raise", []any{wanted, signal.ID, in}, func(ctx context.Context) (_ []byte, err error) {
 		if f, err = e.Raise(ctx, n, in, opts...); err != nil {
 			return nil, err
 		}
-		return []byte(f.ID()), nil
+
+		instance := f.instance
+		if instance == 0 { // the response to a raise does not tell it for a run in the archive
+			if found, err := e.Find(ctx, n, f.id); err == nil {
+				instance = found.instance
+			}
+		}
+		return append(binary.AppendUvarint(nil, uint64(instance)), f.id...), nil
 	})
 	if err != nil {
 		return nil, err
@@ -60,35 +66,17 @@ func (e *Event[In, Out]) raiseOnce(ctx context.Context, n *Node, in In, wanted s
 	}
 
 	// The run may be forgotten by now, which matters only to a handler that waits for it.
-	f, err = e.Find(ctx, n, record.RunID(id))
-	if err == nil && at < 0 && string(id) == wanted { // a signal or a debounced raise may join a run with any input
-		err = e.checkIsSameRun(ctx, n, record.RunID(id), in)
+	r := binenc.NewReader(recorded)
+	instance, id := r.Uvarint(), record.RunID(r.Rest())
+	if f, err = e.Find(ctx, n, id); err == nil && (f.id != id || uint64(f.instance) != instance) {
+		err = errors.New(fault.RunReplaced)
 	}
 	if err != nil {
 		var none Out
-		f = &Future[Out]{id: record.RunID(id), done: make(chan struct{})}
+		f = &Future[Out]{id: id, done: make(chan struct{})}
 		f.resolve(none, fmt.Errorf("%w: run %s was raised before this replay: %w", ErrUnknown, id, err))
 	}
 	return f, nil
-}
-
-// checkIsSameRun returns an error if the ID now belongs to a run of another event or with another input.
-func (e *Event[In, Out]) checkIsSameRun(ctx context.Context, n *Node, id record.RunID, in In) error {
-	v, err := n.durableRuns.Inspect(ctx, string(id))
-	if err != nil {
-		return err
-	}
-
-	isSame := v.Kind == e.Name || slices.Contains(e.Formerly, v.Kind)
-	if isSame && v.Round == 0 { // a later round has an input of its own
-		b, err := codec.Append(nil, in)
-		stored, ok := n.finder().DurableInput(ctx, v.Kind, id)
-		isSame = err != nil || !ok || n.types.SameAsStored(ctx, v.Kind, e.inputType(), stored, b)
-	}
-	if !isSame {
-		return errors.New(fault.RunReplaced)
-	}
-	return nil
 }
 
 // tellOnce is TellRun with the context of a durable handler.

@@ -96,7 +96,8 @@ func (m *Message) Decode(v any) error {
 // handler must return, as after [Run.Sleep].
 func (m *Message) Reply(v any) error {
 	b, err := encodeWithin("reply to "+m.inner.Name, v, durable.MaxSignal)
-	if stopped := m.run.inner.Reply(&m.inner, b, err); stopped != nil {
+	identity, _ := codec.AppendIdentity(nil, v) // err reports a value that cannot be encoded
+	if stopped := m.run.inner.Reply(&m.inner, b, identity, err); stopped != nil {
 		return stopped
 	}
 	return err
@@ -107,7 +108,7 @@ func (m *Message) Fail(err error) error {
 	if err == nil {
 		return fmt.Errorf("%w: Fail needs an error: use Reply", ErrInvalid)
 	}
-	return m.run.inner.Reply(&m.inner, nil, err)
+	return m.run.inner.Reply(&m.inner, nil, nil, err)
 }
 
 // Continue returns an error for the handler of a durable run to return. The run then begins its next round:

@@ -155,10 +155,7 @@ func (n *Node) AskRun(ctx context.Context, id record.RunID, s Signal, reply any)
 	m.Value = n.types.MarkWrongSignal(s.Name, s.Value, m.Value)
 	node, report, err := n.askOnce(ctx, id, &s, m)
 	if err == nil {
-		err = reportError(report, cluster.NodeName(node), s.Name)
-		if guard := runner.GuardOf(ctx); guard != nil {
-			guard.WatchError(err)
-		}
+		err = runner.WatchError(ctx, reportError(report, cluster.NodeName(node), s.Name))
 	}
 	if err != nil || reply == nil {
 		return err

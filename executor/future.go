@@ -8,6 +8,7 @@ import (
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/ids"
+	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/node/tasks"
 )
 
@@ -45,7 +46,7 @@ func (f *Future[Out]) Wait(ctx context.Context) (Out, error) {
 		var none Out
 		return none, f.waitError(err)
 	}
-	return f.out, f.job.Err()
+	return f.out, runner.WatchError(ctx, f.job.Err())
 }
 
 // waitError returns the error of a Wait whose context ended with err.

@@ -33,7 +33,7 @@ func submitOnce[In, Out any](ctx context.Context, ex *Executor, a *distgear.Acti
 
 	// The task may be forgotten by now, which matters only to a handler that waits for it.
 	if f, err = Find[Out](ctx, ex, TaskID(id)); err == nil {
-		if number := ex.numberOf(ctx, id); len(recorded) == 0 || bytes.Equal(number, recorded) {
+		if bytes.Equal(ex.numberOf(ctx, id), recorded) {
 			return f, nil
 		}
 		err = errors.New("it has ended, and a later task may have its ID")

@@ -20,8 +20,8 @@ type Holder interface {
 	// identity has no spaces.
 	ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error)
 
-	// WatchError is called with the error of another handler, before the handler gets it.
-	WatchError(err error)
+	// WatchError is called with the error of another handler, and returns it as the handler is to get it.
+	WatchError(err error) error
 }
 
 // repeatsKey is the context key of the command that AllowRepeats was called for.
@@ -58,6 +58,19 @@ func BeforeEffect(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// WatchError calls the Holder of the command that ctx belongs to. Without a Holder or an error it returns err.
+func WatchError(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
+	if c := CommandOf(ctx); c != nil {
+		if h := c.holder.Load(); h != nil {
+			return (*h).WatchError(err)
+		}
+	}
+	return err
 }
 
 // SetHolder registers the context's Holder.

@@ -36,6 +36,11 @@ type adoptionState struct {
 	furthest  journal.Position   // where the latest of the claimed calls began
 	drawn     []string           // the keys of the values that were claimed since the last other call
 	lastSleep *journal.SleepCall // the claimed sleep that may prove to be paired wrongly; see checkSleepPair
+
+	trail         journal.Trail // of the handler's goroutine so far: see noteCall
+	inPlan        bool          // that goroutine is in Run.Do, which may or may not call input functions
+	isTrailStored bool          // the journal has a trail with all kept calls
+	isUnordered   bool          // the handler has made recorded work or waits in another order, as over a map
 }
 
 // noteClaim notes that the handler has made a recorded call again.
@@ -46,6 +51,7 @@ func (p *replay) noteClaim(c *journal.Call) {
 	switch {
 	case p.ds.past.IsOfChangedHandler(c):
 	case c.Kind != journal.ValueCall:
+		a.isUnordered = a.isUnordered || c.Kind != journal.SleptCall && !c.IsOpenWait() && c.Begin < a.furthest
 		a.furthest, a.drawn = max(a.furthest, c.Begin), a.drawn[:0]
 	case !slices.Contains(a.drawn, c.Key):
 		a.drawn = append(a.drawn, c.Key)
@@ -62,11 +68,61 @@ func (p *replay) noteClaim(c *journal.Call) {
 	}
 }
 
-// keep journals that an adopted handler makes a recorded value or sleep, so that a later release cannot drop it unnoticed.
+// keep journals that an adopted handler makes a recorded value, sleep or wait, so that a later release cannot drop it unnoticed.
 func (p *replay) keep(c *journal.Call) {
 	ds := p.ds
-	if p.lenient && p.isAdopted() && ds.past.WasExact() && ds.stopErr == nil && (c.Kind == journal.ValueCall || c.Kind == journal.SleptCall) {
+	if p.lenient && p.isAdopted() && ds.past.WasExact() && ds.stopErr == nil && !c.IsWork() && !c.IsOpenWait() {
 		ds.unit.Add(ds.past.Keep(c))
+		p.adoption.isTrailStored = false
+	}
+}
+
+// The calls in a trail whose content the replay checks in other ways, and which may change places in a loop over a map.
+const (
+	trailWork   = "work"
+	trailSignal = "signal"
+	trailRace   = "race"
+)
+
+// noteCall adds a call to the trail, and stops the handler if that differs from the trail of an adoption. It reports
+// whether the call was added.
+func (p *replay) noteCall(call string) bool {
+	ds, a := p.ds, &p.adoption
+	if a.handler == "" || a.inPlan || goroutineID() != a.handler {
+		return false
+	}
+
+	a.trail.Add(call)
+	switch recorded := ds.past.Trail; {
+	case a.trail.Calls != recorded.Calls, a.trail == recorded, p.lenient, ds.stopErr != nil, ds.onlyEnds():
+	case p.isAdopted() && ds.past.WasParkedForChange():
+		p.loosen()
+	case !p.surveyAgain(nil):
+		text := fmt.Sprintf("the handler has another shape than the journal of run %s says: a call has moved since the run was adopted: %s", ds.run.id, remedies)
+		_ = ds.parkForOtherVersion(journal.WithDoubt(text, "the handler may get a time, random numbers, a sleep or a signal from another place"))
+	}
+	return true
+}
+
+// enterPlan notes a call of Run.Do, and returns the function for its end, which locks the run.
+func (p *replay) enterPlan() (leave func()) {
+	if !p.noteCall(trailWork) {
+		return func() {}
+	}
+
+	p.adoption.inPlan = true
+	return func() {
+		p.ds.run.mu.Lock()
+		defer p.ds.run.mu.Unlock()
+		p.adoption.inPlan = false
+	}
+}
+
+// journalTrail adds the trail of an adopted handler to the next entry, once the journal is exact again.
+func (p *replay) journalTrail() {
+	if a := &p.adoption; p.lenient && p.isAdopted() && p.ds.markedExact && !a.isTrailStored && !a.isUnordered {
+		p.ds.unit.Add(a.trail.Record())
+		a.isTrailStored = true
 	}
 }
 
@@ -152,7 +208,7 @@ func (p *replay) resumeAdoption() {
 		ds.run.mu.Unlock()
 	}
 
-	if ds.Adopt {
+	if ds.Adopt || ds.past.Trail.Calls > 0 {
 		p.adoption.handler = goroutineID()
 	}
 }

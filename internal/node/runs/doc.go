@@ -61,6 +61,7 @@
 //	twins.go         telling the equal sleeps of goroutines apart
 //	order.go         which calls may leave the recorded order
 //	repeats.go       changes that a handler makes without its run
+//	replies.go       noticing that goroutines have swapped messages
 //	sentinels.go     noticing that a sentinel error was reworded
 //	lenient.go       matching the calls of old journals and adopted runs
 //	park.go          leaving a run to another version of the program

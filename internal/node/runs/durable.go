@@ -93,6 +93,7 @@ type durableState struct {
 	keepsSentSteps bool // Adopt comes from a retry without Force: see retry_parked.go
 	locks          heldLocks
 	sentinels      sentinelTests
+	sharedWaits    sharedWaits
 }
 
 // unitSpaces holds the unit buffers of ended runs for reuse.
@@ -254,6 +255,7 @@ func (ds *durableState) appendEntry(release *journal.Release) {
 	}
 	if release == nil || release.Reason != journal.Parked { // the handler may have claimed a plan that it does not fit
 		ds.markExact()
+		ds.replay.journalTrail()
 		ds.journalOpenWaits()
 		ds.sentinels.addTo(&ds.unit)
 	} else if ds.past != nil && !ds.resumed { // or the journal would count as that of an earlier release

@@ -54,7 +54,9 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 
 	branches := make([]*branch, len(functions))
 	r.mu.Lock()
-	r.hasBranches = true
+	if r.hasBranches = true; r.durable != nil {
+		r.durable.replay.noteCall(trailRace)
+	}
 	before := r.durable.latestCall()
 	for i := range branches {
 		branches[i] = &branch{run: r, parent: r.branchOf(ctx), siblings: branches}

@@ -24,6 +24,7 @@ func (r *Run) memoize(key string, compute func() []byte) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ds.notifyProgress()
+	ds.replay.noteCall(key)
 
 	if c := ds.replay.seek(&blockedCall{kind: journal.ValueCall, keys: []string{key}}); c != nil {
 		return c.Result

@@ -58,8 +58,12 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 		return Message{}, err
 	}
 
+	ds.replay.noteCall(trailSignal)
 	in := ds.beginCall(ctx)
 	in.noteNamed(journal.SignalValue, q.Names[0])
+	if in == nil {
+		ds.noteWaiter(q.Names)
+	}
 	recorded := ds.claimSignal(ctx, in, &q)
 	if ds.stopErr != nil {
 		r.mu.Unlock()
@@ -83,7 +87,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 	if m, over, err := ds.pollMessage(&q, w, recorded); over {
 		ds.flush(time.Now())
 		r.mu.Unlock()
-		return m, err
+		return m, ds.WatchError(err)
 	}
 
 	w.ready = make(chan struct{})
@@ -91,7 +95,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 	ds.flush(time.Now())
 	r.mu.Unlock()
 	err := ds.await(ctx, w, journal.NoSignal+q.Names[0])
-	return w.message, err
+	return w.message, ds.WatchError(err)
 }
 
 // claimSignal returns the recorded result of a wait, or nil if it has none. It may unlock the run temporarily.
@@ -205,18 +209,24 @@ func (ds *durableState) takeSignal(s *journal.Signal, replies bool, in *branch) 
 }
 
 // Reply sends the answer to a message with the next entry, so that no caller sees a reply whose causes a later
-// owner does not know. A message keeps its first reply.
-func (r *Run) Reply(m *Message, value []byte, failure error) error {
+// owner does not know. A message keeps its first reply. identity stands for value in all versions of the program.
+func (r *Run) Reply(m *Message, value, identity []byte, failure error) error {
 	report := wire.Report{Outcome: wire.OK, Over: true, Payload: value}
 	if failure != nil {
-		report = fault.Report(failure)
+		report, identity = fault.Report(failure), []byte(failure.Error())
 	}
+	digest := journal.DigestReply(identity)
 
 	ds := r.durable
 	r.mu.Lock()
-	if ds.stopErr == nil && !ds.released && m.ref.Signal != 0 && m.ref.Run == ds.RunNumber && !ds.past.HasReply(m.ref) {
+	switch {
+	case ds.stopErr != nil, ds.released, m.ref.Signal == 0, m.ref.Run != ds.RunNumber:
+	case ds.past.HasReply(m.ref):
+		ds.noteRepeatedReply(m, digest)
+	default:
 		ds.past.AddReply(m.ref)
 		ds.unit.Add(&journal.Record{Kind: journal.Value, Name: journal.ReplyValue + m.Name, Input: m.ref.Bytes()})
+		ds.unit.Add(digest.Record(m.ref))
 		talk := ds.ensureTalk()
 		talk.Replies = append(talk.Replies, journal.Reply{Signal: m.ref.Signal, Report: report})
 		ds.flush(time.Now())

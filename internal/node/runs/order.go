@@ -21,12 +21,19 @@ import (
 // Equal plans claim their records in the journal's order. Among goroutines that is a schedule which could have happened,
 // as long as each record began after its caller's last result. Once a call has overtaken another, that may not hold: a
 // read that follows a write would get the result from before the write. See checkEqualPlans.
+//
+// In a loop, only the call that shows the key may claim a record before the call that precedes it in the journal. Any
+// other is a step that several turns share, and the record is that of another turn. The call with which a pass leaves the
+// recorded order shows a key, and the survey remembers its actions. See claimsOutOfTurn.
 
 // orderState is the part of a replay that decides which calls may leave the recorded order.
 type orderState struct {
 	reordered bool            // a result was returned out of its order
 	displaced map[string]bool // the keys of signals that were taken out of their order
 	claimed   int             // replay.ordered[:claimed] are claimed
+
+	furthest, before journal.Position // where the latest claimed call with a place began; the same before the last claim
+	isOutOfTurn      bool             // a call has got the record of another turn
 
 	hasEqualCalls bool              // two goroutines have made equal calls
 	askers        map[uint64]string // the first goroutine that has made a call, by the hash of its identity
@@ -50,10 +57,47 @@ func (p *replay) noteResult(c *journal.Call) {
 // checkEqualPlans stops the handler if the unnamed plan m may have got the result of an equal plan in another turn of a
 // loop, or in another goroutine. x is the record that m has claimed, or nil. checkEqualPlans may unlock the run.
 func (p *replay) checkEqualPlans(b *blockedCall, m *journal.CurrentPlan, x *journal.PlanHistory) error {
-	ds := p.ds
-	if p.lenient || ds.onlyEnds() || x != nil && x.IsLoose() || !p.isTakenFromOtherTurn(m, x) && !p.isTakenFromOtherGoroutine(b, x) {
+	if p.lenient || p.ds.onlyEnds() || x != nil && x.IsLoose() {
 		return nil
 	}
+	if x == nil && p.running && p.isInOrderUpTo(p.order.furthest) {
+		p.ds.Survey.NoteKey(m.Plan.Actions())
+	}
+
+	if x != nil && p.claimsOutOfTurn(&x.Call) || p.isTakenFromOtherTurn(m, x) || p.isTakenFromOtherGoroutine(b, x) {
+		return p.stopForEqualCalls(b)
+	}
+	return nil
+}
+
+// isInOrderUpTo reports whether the handler has made all recorded calls before a position.
+func (p *replay) isInOrderUpTo(at journal.Position) bool {
+	first := p.firstMissing()
+	return first == nil || at < first.Begin
+}
+
+// claimsOutOfTurn reports whether a plan or a raise must not use the record that it has just claimed, because that is of
+// another turn. Records with equal results may change places as long as the run does nothing new.
+func (p *replay) claimsOutOfTurn(c *journal.Call) bool {
+	i := sort.Search(len(p.ordered), func(i int) bool { return p.ordered[i].Begin >= c.Begin }) - 1
+	for i >= 0 && p.ordered[i].IsOpenWait() {
+		i--
+	}
+
+	switch {
+	case p.lenient, p.concurrent > 0, p.ds.onlyEnds(), c.IsLoose(), i < 0, p.ordered[i].Claimed, p.ds.Survey.ShowsKey(c):
+		return false
+	case p.running && p.isInOrderUpTo(p.order.before):
+		p.ds.Survey.NoteKey(c.Actions())
+		return false
+	}
+	p.order.isOutOfTurn = true
+	return !p.running || p.ds.past.HasOtherResult(c)
+}
+
+// stopForEqualCalls has the handler called again or, if that cannot help, parks the run.
+func (p *replay) stopForEqualCalls(b *blockedCall) error {
+	ds := p.ds
 	if ds.stopErr != nil || ds.isAdoptedFor(equalPlans) || p.surveyAgain([]*blockedCall{b}) {
 		return ds.stopErr
 	}
@@ -77,7 +121,7 @@ func (p *replay) isTakenFromOtherTurn(m *journal.CurrentPlan, x *journal.PlanHis
 	if x != nil {
 		return x.Begin < p.cursor && (p.concurrent == 0 || p.order.reordered) && journal.DifferOnlyInResult(x, next)
 	}
-	if p.concurrent > 0 || !next.Claimed || !p.ds.past.MayVary(next) {
+	if p.concurrent > 0 || !next.Claimed {
 		return false
 	}
 	f := p.ds.match(next, m, false) // an earlier turn may have taken it
@@ -96,7 +140,7 @@ func (p *replay) isTakenFromOtherGoroutine(b *blockedCall, x *journal.PlanHistor
 	if taker, ok := o.staleTakers[identity]; ok && taker != asker {
 		return true
 	}
-	if x != nil && x.Begin < o.lastResults[asker] && p.ds.past.HasOtherResult(x) {
+	if x != nil && x.Begin < o.lastResults[asker] && p.ds.past.HasOtherResult(&x.Call) {
 		o.staleTakers[identity] = asker
 	}
 	return false
@@ -142,8 +186,6 @@ func (p *replay) firstMissing() *journal.Call {
 
 // mayOvertake reports whether a call may get the result in c although the journal has another call next.
 func (p *replay) mayOvertake(c *journal.Call) bool {
-	isWork := func(c *journal.Call) bool { return c.Kind == journal.PlanCall || c.Kind == journal.RaisedCall }
-
 	first := p.firstMissing()
 	switch {
 	case first == nil, p.isShuffled(), c.End != 0 && c.End < first.Begin:
@@ -151,7 +193,7 @@ func (p *replay) mayOvertake(c *journal.Call) bool {
 	case c.IsOpenWait() && p.order.reordered: // a loop has moved the cursor past the wait of another goroutine
 		return true
 	}
-	return isWork(c) && isWork(first) || c.Kind == journal.SignalCall && first.Kind == journal.SignalCall
+	return c.IsWork() && first.IsWork() || c.Kind == journal.SignalCall && first.Kind == journal.SignalCall
 }
 
 // mayReorderAtOnce reports whether the earliest result need not wait for earlier calls: the handler has made its calls

@@ -42,7 +42,7 @@ func (r *Run) Raise(ctx context.Context, x *Raise) (record.RunID, error) {
 	if stopped := r.durable.cancelIfStopped(); stopped != nil {
 		return "", stopped
 	}
-	return id, err
+	return id, r.durable.WatchError(err)
 }
 
 // raise locks the run itself, and unlocks it while it waits and while it calls the functions of x.
@@ -56,6 +56,7 @@ func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, erro
 
 	var answered journal.Position
 	var lost bool
+	ds.replay.noteCall(trailWork)
 	in := ds.beginCall(ctx)
 	ds.busy++
 	ds.updateSuspendTimer()
@@ -126,6 +127,11 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 		replay.noteAsker(seeker)
 	}
 	if call := ds.claimEqualRaise(x); call != nil {
+		if replay.claimsOutOfTurn(&call.Call) {
+			if err := replay.stopForEqualCalls(seeker); err != nil {
+				return nil, err
+			}
+		}
 		replay.awaitResult(&call.Call)
 		return call, ds.stopErr
 	}

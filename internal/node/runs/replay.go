@@ -148,6 +148,9 @@ func (p *replay) claim(c *journal.Call) {
 	if p.running && c.IsRequired() && !c.Claimed {
 		p.missing--
 	}
+	if o := &p.order; !c.IsLoose() && !c.IsOpenWait() {
+		o.before, o.furthest = o.furthest, max(o.furthest, c.Begin)
+	}
 	c.Claimed = true
 	p.stall.quiet = 0
 	p.noteClaim(c)

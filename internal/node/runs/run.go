@@ -112,6 +112,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 			return &Failure{Plan: p.Name, Rollback: p.Rollback, Err: err}
 		}
 
+		defer ds.replay.enterPlan()()
 		in = ds.beginCall(ctx)
 		if past, err = ds.claimPlan(h, p, in); err != nil {
 			in.endCall(0)

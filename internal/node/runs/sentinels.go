@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -94,8 +95,20 @@ func (s *sentinelTests) addTo(u *journal.Unit) {
 	s.records = nil
 }
 
-// WatchError implements runner.Holder.
-func (ds *durableState) WatchError(err error) { ds.run.watchErrorValues(err) }
+// WatchError implements runner.Holder. It also watches the cause of a context, which a replay gets from the journal.
+func (ds *durableState) WatchError(err error) error {
+	var own fault.Trace
+	if _, ok := errors.AsType[*causeError](err); ok {
+		own.Chain = fault.Report(err).Error.Chain
+	} else if trace, ok := errors.AsType[*fault.Trace](err); ok {
+		own.Chain = trace.Chain
+	} else {
+		return err
+	}
+
+	ds.run.watchErrorValues(&own)
+	return fault.Watched(err, &own)
+}
 
 // rewordedSentinel is part of the reason why checkSentinels parks a run.
 const rewordedSentinel = "errors.Is has matched an error of the run before, and now tests it against another text"

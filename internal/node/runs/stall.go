@@ -138,8 +138,16 @@ func (p *replay) handleStall() {
 
 // dependsOnOrder reports whether the missing calls could get wrong records, or none, once the replay is over.
 func (p *replay) dependsOnOrder(missing []*journal.Call) bool {
+	past := p.ds.past
 	isInRace := func(c *journal.Call) bool { return c.Rival != "" } // only the replay keeps a wait with its race
-	return slices.ContainsFunc(missing, isInRace) || journal.HaveEqualPlans(missing) || p.concurrent > 0 && p.ds.past.MayHaveSwapped(missing)
+	isShared := func(c *journal.Call) bool { return c.IsWork() && !p.ds.Survey.ShowsKey(c) && past.IsSharedByTurns(c) }
+	if p.order.isOutOfTurn || slices.ContainsFunc(missing, isInRace) || journal.HaveEqualWork(missing) {
+		return true
+	}
+	if p.concurrent > 0 {
+		return past.MayHaveSwapped(missing)
+	}
+	return slices.ContainsFunc(missing, isShared)
 }
 
 // endWithout ends the replay although some calls are missing. The handler may still make them. It may also return

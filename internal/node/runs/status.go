@@ -69,13 +69,14 @@ func (ds *durableState) sendStatus() {
 }
 
 // catchUp is called when the replay is certainly over. A handler that has changed may have called SetStatus
-// less often than its predecessor, and its status is the latest all the same.
+// less often than its predecessor, and its status is the latest all the same. So is that of goroutines which may have
+// swapped their signals.
 func (ds *durableState) catchUp() {
 	if ds.run.cancelled || ds.Unwind {
 		return
 	}
 
-	if s := ds.run.status; s != nil && s.doubtful {
+	if s := ds.run.status; s != nil && (s.doubtful || ds.sharedWaits.any || ds.replay.order.hasEqualCalls) {
 		s.unsent = true
 	}
 	ds.catchUpLabels()

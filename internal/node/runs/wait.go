@@ -45,7 +45,7 @@ func (r *Run) Sleep(ctx context.Context, d time.Duration) error {
 	if r.durable == nil {
 		return sleepHere(ctx, d)
 	}
-	return r.durable.sleep(ctx, journal.SleepForKey(d), time.Time{}, func(now time.Time) time.Time { return now.Add(d) })
+	return r.durable.WatchError(r.durable.sleep(ctx, journal.SleepForKey(d), time.Time{}, func(now time.Time) time.Time { return now.Add(d) }))
 }
 
 // SleepUntil is Sleep until a time of the cluster's clock.
@@ -55,12 +55,12 @@ func (r *Run) SleepUntil(ctx context.Context, t time.Time) error {
 	}
 
 	// A waiter takes the zero time for no end.
-	return r.durable.sleep(ctx, journal.SleepUntilKey(t), t, func(now time.Time) time.Time {
+	return r.durable.WatchError(r.durable.sleep(ctx, journal.SleepUntilKey(t), t, func(now time.Time) time.Time {
 		if t.Before(now) {
 			return now
 		}
 		return t
-	})
+	}))
 }
 
 func sleepHere(ctx context.Context, d time.Duration) error {
@@ -81,6 +81,7 @@ func (ds *durableState) sleep(ctx context.Context, key string, wanted time.Time,
 		return err
 	}
 
+	ds.replay.noteCall(key)
 	r, in := ds.run, ds.beginCall(ctx)
 	call, err := ds.claimSleep(ctx, in, key+in.describe(), end)
 	if err != nil {

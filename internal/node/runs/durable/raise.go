@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"math/bits"
 	"slices"
 	"strings"
 	"time"
@@ -111,6 +113,16 @@ type Caller interface {
 // A JoinReceiver is an OutcomeReceiver that wants to know the run's ID if that is not the one of its raise. RunJoined
 // is called before Raise or WatchOutcome returns, and must not block.
 type JoinReceiver interface{ RunJoined(id string) }
+
+// An Instance tells a run from the others that have had its ID. Zero means that the ledger has not told it.
+type Instance uint64
+
+// replacedInstance is that of a run whose ID a later one had when the watch was accepted.
+const replacedInstance = Instance(math.MaxUint64)
+
+// An InstanceReceiver is an OutcomeReceiver that wants to know which run it waits for. SetInstance is called before
+// Raise or WatchOutcome returns, and must not block.
+type InstanceReceiver interface{ SetInstance(run Instance) }
 
 // runWatch waits for the outcome of a run that this node raises or looks up. Client.mu guards its
 // fields, and is held when its methods other than resend are called.
@@ -269,7 +281,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 			if w.spec != nil {
 				w.number = o.Aux
 			}
-			if runlog.ParseReplaced(o.Val) { // the raise is a repetition, and must not get the result of a later run
+			isReplaced := runlog.ParseReplaced(o.Val)
+			if w.reportInstance(isReplaced); isReplaced { // the raise is a repetition, and must not get the result of a later run
 				w.endAsReplaced()
 			} else if w.spec != nil && (w.spec.Signal != "" || w.spec.Debounce.Key != "") && w.sharesFuture() {
 				w.remove()
@@ -299,6 +312,17 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 		w.fail(fmt.Errorf("%w: %s", fault.ErrNoRun, w.id))
 	default:
 		w.fail(fmt.Errorf("%w: the ledger refuses run %s: %w", fault.ErrInvalid, w.id, why))
+	}
+}
+
+// reportInstance tells the receiver which run the accepted watch is for.
+func (w *runWatch) reportInstance(isReplaced bool) {
+	switch r, ok := w.receiver.(InstanceReceiver); {
+	case !ok:
+	case isReplaced:
+		r.SetInstance(replacedInstance)
+	case w.number != 0:
+		r.SetInstance(Instance(w.number ^ bits.Reverse64(w.round))) // both are small
 	}
 }
 

@@ -3,9 +3,12 @@ package journal
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 	"strings"
+
+	"github.com/distgear/distgear/internal/base/binenc"
 )
 
 // An adoption holds for the rest of a run, because the journal keeps each of its decisions: which call of the changed
@@ -20,6 +23,8 @@ const (
 	droppedValue = "dropped call"
 	// keptValue holds the same for a call that is Kept.
 	keptValue = "kept call"
+	// trailValue holds a Trail. It replaces an earlier one.
+	trailValue = "trail of calls"
 )
 
 // adoptionMark is the content of a LenientValue record that an operator's decision has caused.
@@ -117,16 +122,37 @@ func (h *History) recordAbout(name string, c *Call) *Record {
 	return &Record{Kind: Value, Name: name, Input: append(binary.AppendUvarint(nil, uint64(index)), c.Key...)}
 }
 
+// A Trail is the digest of the first calls that the goroutine of an adopted handler makes. Their records are in the order
+// of the earlier handler, so only the trail shows that a later release has moved one.
+type Trail struct{ Calls, Sum uint64 }
+
+// Add appends a call.
+func (t *Trail) Add(call string) {
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(nil, t.Sum), call...))
+	t.Calls, t.Sum = t.Calls+1, binary.BigEndian.Uint64(sum[:])
+}
+
+// Record returns the record that sets History.Trail.
+func (t *Trail) Record() *Record {
+	return &Record{Kind: Value, Name: trailValue, Input: binary.AppendUvarint(binary.AppendUvarint(nil, t.Calls), t.Sum)}
+}
+
 // forgetKept handles a record after which the handler may take another path.
 func (h *History) forgetKept() {
+	h.Trail = Trail{}
 	for _, c := range h.Calls {
 		c.Kept = false
 	}
 }
 
-// addAdopted applies a record of AdoptSteps, Drop or Keep, and reports whether the name is that of one. A fork or a retry
-// may have removed the call that the record names.
+// addAdopted applies a record of AdoptSteps, Drop, Keep or a Trail, and reports whether the name is that of one. A fork or
+// a retry may have removed the call that the record names.
 func (h *History) addAdopted(name string, v []byte) bool {
+	if name == trailValue {
+		r := binenc.NewReader(v)
+		h.Trail = Trail{Calls: r.Uvarint(), Sum: r.Uvarint()}
+		return true
+	}
 	if name == droppedValue || name == keptValue {
 		if index, n := binary.Uvarint(v); n > 0 && index < uint64(len(h.byKey[string(v[n:])].all)) {
 			c := h.byKey[string(v[n:])].all[index]

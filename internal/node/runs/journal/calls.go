@@ -60,8 +60,8 @@ type Call struct {
 	// then has no place in the order of results.
 	LooseBefore Position
 
-	// Kept says that an adopted handler has made this value or sleep. It stays required although it is loose: without it,
-	// the next equal call would get its record.
+	// Kept says that an adopted handler has made this value, sleep or finished wait. It stays required although it is
+	// loose: without it, the next equal call would get its record.
 	Kept bool
 
 	// Rival names a plan or a signal in the same call of Run.First, for a sleep or a wait for a signal that has ended there.
@@ -78,6 +78,9 @@ type Call struct {
 
 // IsLoose reports whether the call has no fixed place in the journal.
 func (c *Call) IsLoose() bool { return c.LooseBefore != 0 }
+
+// IsWork reports whether the call is a plan or a raise.
+func (c *Call) IsWork() bool { return c.Kind == PlanCall || c.Kind == RaisedCall }
 
 // IsRequired reports whether the handler must make the call again.
 func (c *Call) IsRequired() bool {
@@ -135,7 +138,7 @@ type keyedCalls struct {
 // addCall appends a call that begins with the current record.
 func (h *History) addCall(c *Call, kind CallKind, key string) {
 	c.Kind, c.Key, c.Begin, c.BeganAt = kind, key, h.Last, h.lastAt
-	c.Kept = h.isBeingAdopted && (kind == ValueCall || kind == SleptCall)
+	c.Kept = h.isBeingAdopted && !c.IsWork()
 	h.Calls = append(h.Calls, c)
 	if kind != PlanCall && kind != RaisedCall {
 		h.fileByKey(c)
@@ -270,6 +273,7 @@ func (h *History) endOverdueSleeps() {
 // IsReplayState reports whether a Value record only serves the replay, and means nothing to a reader of the run.
 func IsReplayState(name string) bool {
 	return name == ExactValue || name == LenientValue || name == SleepKeyValue || isSleepNote(name) ||
-		name == openWaitValue || name == droppedValue || name == keptValue || name == sentinelValue || strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
+		name == openWaitValue || name == droppedValue || name == keptValue || name == trailValue || name == sentinelValue || name == replyDigestValue ||
+		strings.HasPrefix(name, adoptedStepsValue) || strings.HasPrefix(name, changeValue) ||
 		strings.HasPrefix(name, RivalValue) || strings.HasPrefix(name, ReadingValue) || strings.HasPrefix(name, LostValue)
 }

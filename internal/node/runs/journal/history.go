@@ -19,13 +19,14 @@ type History struct {
 	Stopped bool           // the run was cancelled
 	Closed  *Report        // the run's outcome; nil: it has not ended
 	Ended   int64          // when the run ended, in ns since 1970
+	Trail   Trail          // of the latest adoption; zero: there is none
 
-	values   map[string][][]byte
-	progress latestProgress
-	sleeps   []*SleepCall
-	results  map[string]*planResults // see resultsOf
-	byKey    map[string]keyedCalls   // sleeps, signals and values
-	raises   map[string][]*RaiseCall // by event
+	values    map[string][][]byte
+	progress  latestProgress
+	sleeps    []*SleepCall
+	equalWork map[string]*equalWork   // see equalsOf
+	byKey     map[string]keyedCalls   // sleeps, signals and values
+	raises    map[string][]*RaiseCall // by event
 
 	raisesByToken map[string]*RaiseCall
 	adoptedRaises map[string][]*RaiseCall // by event
@@ -51,6 +52,7 @@ type History struct {
 	nextSleepKey string     // of the sleep in the next record
 	nextRef      MessageRef // of the signal in the next record
 	replied      map[MessageRef]bool
+	replyDigests map[MessageRef]ReplyDigest
 }
 
 // PlanHistory holds the records of one plan.

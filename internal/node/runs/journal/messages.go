@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 
 	"github.com/distgear/distgear/internal/machine/runlog"
@@ -13,6 +14,8 @@ const (
 	MessageValue = "number of message"
 	// ReplyValue is the prefix for the reply to a message. It holds the same MessageRef; the ledger has the reply.
 	ReplyValue = "reply to "
+	// replyDigestValue holds a ReplyDigest, and then the MessageRef. It replaces an earlier one.
+	replyDigestValue = "digest of reply"
 )
 
 // NoMessage is the error in the record of a wait whose own time has passed without a message.
@@ -65,6 +68,37 @@ func (h *History) AddReply(m MessageRef) {
 		h.replied = map[MessageRef]bool{}
 	}
 	h.replied[m] = true
+}
+
+// A ReplyDigest stands for the content of a reply.
+type ReplyDigest [8]byte
+
+// DigestReply returns the digest of a reply.
+func DigestReply(content []byte) ReplyDigest {
+	sum := sha256.Sum256(content)
+	return ReplyDigest(sum[:])
+}
+
+// Record returns the record of the digest for a message.
+func (d ReplyDigest) Record(m MessageRef) *Record {
+	return &Record{Kind: Value, Name: replyDigestValue, Input: append(d[:], m.Bytes()...)}
+}
+
+func (h *History) addReplyDigest(v []byte) {
+	const size = len(ReplyDigest{})
+	if h.replyDigests == nil {
+		h.replyDigests = map[MessageRef]ReplyDigest{}
+	}
+	if len(v) > size {
+		h.replyDigests[parseMessageRef(v[size:])] = ReplyDigest(v)
+	}
+}
+
+// RepeatReply consumes the recorded digest of the reply to a message, and reports whether it differs from d.
+func (h *History) RepeatReply(m MessageRef, d ReplyDigest) (differs bool) {
+	recorded, ok := h.replyDigests[m]
+	delete(h.replyDigests, m)
+	return ok && recorded != d
 }
 
 // IsEmpty reports whether the wait has ended because its own time had passed.

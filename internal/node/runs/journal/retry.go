@@ -292,7 +292,7 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return false
 	case strings.HasPrefix(name, DeadlineValue): // it has passed, so each limit of time begins anew
 		return false
-	case strings.HasPrefix(name, SignalValue), name == MessageValue, strings.HasPrefix(name, ReplyValue): // the sender would not repeat the signal
+	case strings.HasPrefix(name, SignalValue), name == MessageValue, name == replyDigestValue, strings.HasPrefix(name, ReplyValue): // the sender would not repeat the signal
 		return true
 	case name == VersionValue, name == FailureValue, name == ExactValue, name == LenientValue:
 		return true

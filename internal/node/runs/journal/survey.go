@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
+	"strings"
 )
 
 // A Survey finds out whether a handler ranges over a map, or has changed.
@@ -24,6 +25,8 @@ type Survey struct {
 	seen   map[Position]bool // the calls that a pass has made, by Begin
 	stalls map[uint64]bool   // the places at which passes were stopped
 	seed   maphash.Seed
+
+	keyActions map[string]bool // see NoteKey
 
 	passes    int
 	fruitless int  // passes since one has made a further call
@@ -49,6 +52,39 @@ func (s *Survey) MayRepeat() bool { return s != nil && !s.exhausted }
 // HasSeenAll reports whether each of the calls has its result, and an earlier pass has made it. s may be nil.
 func (s *Survey) HasSeenAll(calls []*Call) bool {
 	return s != nil && !slices.ContainsFunc(calls, func(c *Call) bool { return c.End == 0 || !s.seen[c.Begin] })
+}
+
+// NoteKey notes that a pass has left the recorded order with a call of these actions. So such a call shows the key of a
+// turn. s may be nil.
+func (s *Survey) NoteKey(actions string) {
+	if s == nil {
+		return
+	}
+	if s.keyActions == nil {
+		s.keyActions = map[string]bool{}
+	}
+	s.keyActions[actions] = true
+}
+
+// ShowsKey reports whether NoteKey was called for the actions of a plan or a raise. s may be nil.
+func (s *Survey) ShowsKey(c *Call) bool { return s != nil && s.keyActions[c.Actions()] }
+
+// Actions names the actions of a plan, or the event of a raise.
+func (c *Call) Actions() string {
+	if c.Kind == PlanCall {
+		return c.Plan.Shape.Actions()
+	}
+	return c.Key
+}
+
+// Actions names the actions of the plan.
+func (p *Plan) Actions() string {
+	var kinds []string
+	for i := range p.Steps {
+		kinds = append(kinds, p.Steps[i].Kind)
+	}
+	slices.Sort(kinds)
+	return strings.Join(slices.Compact(kinds), "\x00")
 }
 
 // MayHaveSwapped reports whether some calls may be missing because goroutines have got each other's results. The passes
@@ -81,61 +117,64 @@ func (h *History) MayHaveSwapped(missing []*Call) bool {
 	return false
 }
 
-// DifferOnlyInResult reports whether two finished plans are equal, and have different results.
-func DifferOnlyInResult(a, b *PlanHistory) bool { return HaveEqualPlans([]*Call{&a.Call, &b.Call}) }
+// DifferOnlyInResult reports whether two plans are equal, and have different results or only one has a result.
+func DifferOnlyInResult(a, b *PlanHistory) bool {
+	groups := groupEqualWork([]*Call{&a.Call, &b.Call})
+	content, _ := a.contentAndResult()
+	return groups[content].differ
+}
 
-// HaveEqualPlans reports whether two of the calls are equal plans with different results.
-func HaveEqualPlans(calls []*Call) bool {
-	for _, r := range groupResults(calls) {
-		if r.differ {
+// HaveEqualWork reports whether two of the calls are equal plans or raises that cannot stand for each other.
+func HaveEqualWork(calls []*Call) bool {
+	for _, g := range groupEqualWork(calls) {
+		if g.differ || g.isShared {
 			return true
 		}
 	}
 	return false
 }
 
-// planResults describes the results of the finished plans with one content.
-type planResults struct {
-	first  string
-	count  int
-	differ bool
+// equalWork describes the plans or raises with one content.
+type equalWork struct {
+	result, follows string // of the first one: its result, and the content of the plan or raise before it
+
+	differ   bool // in their results; that of an open call is its own
+	isShared bool // they follow different calls, as a step that each turn of a loop makes
 }
 
-func groupResults(calls []*Call) map[string]*planResults {
-	groups := map[string]*planResults{}
+func groupEqualWork(calls []*Call) map[string]*equalWork {
+	groups := map[string]*equalWork{}
+	var previous string
 	for _, c := range calls {
-		if c.Kind != PlanCall || c.End == 0 {
+		if !c.IsWork() {
 			continue
 		}
 
 		content, result := c.contentAndResult()
 		if groups[content] == nil {
-			groups[content] = &planResults{first: result}
+			groups[content] = &equalWork{result: result, follows: previous}
 		}
 		g := groups[content]
-		g.count, g.differ = g.count+1, g.differ || result != g.first
+		g.differ, g.isShared = g.differ || result != g.result, g.isShared || previous != g.follows && previous != content
+		previous = content
 	}
 	return groups
 }
 
-// resultsOf returns the results of the plans that equal p. The plans must have their ends.
-func (h *History) resultsOf(p *PlanHistory) planResults {
-	if h.results == nil {
-		h.results = groupResults(h.Calls)
+// equalsOf describes the calls that equal a plan or a raise. The plans must have their ends.
+func (h *History) equalsOf(c *Call) equalWork {
+	if h.equalWork == nil {
+		h.equalWork = groupEqualWork(h.Calls)
 	}
-	content, _ := p.contentAndResult()
-	return *cmp.Or(h.results[content], &planResults{})
+	content, _ := c.contentAndResult()
+	return *cmp.Or(h.equalWork[content], &equalWork{})
 }
 
-// HasOtherResult reports whether the plans that equal p have different results.
-func (h *History) HasOtherResult(p *PlanHistory) bool { return h.resultsOf(p).differ }
+// HasOtherResult reports whether the plans or raises that equal c have different results.
+func (h *History) HasOtherResult(c *Call) bool { return h.equalsOf(c).differ }
 
-// MayVary reports whether p has a result, and the journal does not show that an equal plan gets the same one.
-func (h *History) MayVary(p *PlanHistory) bool {
-	hasValue := func(f StepFacts) bool { return !f.OK || !slices.Contains([]string{"", "null", "{}"}, string(f.Result)) }
-	r := h.resultsOf(p)
-	return r.differ || r.count == 1 && slices.ContainsFunc(p.Facts(), hasValue)
-}
+// IsSharedByTurns reports whether the plans or raises that equal c follow different calls.
+func (h *History) IsSharedByTurns(c *Call) bool { return h.equalsOf(c).isShared }
 
 // contentAndResult returns what tells the call from others, and what the handler has got from it.
 func (c *Call) contentAndResult() (content, result string) {
@@ -146,7 +185,7 @@ func (c *Call) contentAndResult() (content, result string) {
 			s := &c.Plan.Shape.Steps[i]
 			asked, got = fmt.Appendf(asked, "%q%q%q", s.Kind, s.Node, f.Input), fmt.Appendf(got, "%t%q", f.OK, f.Result)
 		}
-		return string(asked), string(got)
+		return string(asked), fmt.Sprint(c.End == 0, string(got))
 	case RaisedCall:
 		return fmt.Sprintf("raise %q%q%q", c.Key, c.Raise.Options, c.Raise.Input), c.Raise.Token
 	case SignalCall:

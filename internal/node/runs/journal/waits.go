@@ -106,6 +106,9 @@ func (h *History) addValue(name string, v []byte) {
 		h.addCall(c, ValueCall, name)
 		h.endCall(c)
 		return
+	case replyDigestValue:
+		h.addReplyDigest(v)
+		return
 	case openWaitValue:
 		h.addOpenWait(string(v))
 		return

@@ -284,16 +284,24 @@ func TestAdoption_FindsASleepBeforeAnOpenOne(t *testing.T) {
 	}, e, charge)
 }
 
-func TestAdoption_ALaterReleaseCannotDropATimeOrASleep(t *testing.T) {
-	const adopted = "now sleep:1h charge:x sleep:1h now signal:go signal:more"
-	for _, dropped := range []string{"now", "sleep:1h"} {
-		t.Run(dropped, func(t *testing.T) {
+func TestAdoption_ALaterReleaseCannotDropOrMoveACall(t *testing.T) {
+	const adopted = "now sleep:1h signal:paid charge:x sleep:1h now signal:go signal:more"
+	for _, c := range []struct{ name, old, now string }{
+		{"a time is dropped", "now", ""},
+		{"a sleep is dropped", "sleep:1h", ""},
+		{"a wait is dropped", "signal:paid", ""},
+		{"a time moves", "sleep:1h now", "now sleep:1h"},
+		{"a sleep moves", "charge:x sleep:1h", "sleep:1h charge:x"},
+		{"nothing changes", "", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
 			var w world
 			var words atomic.Value
 			e, charge := script(&w, &words)
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
-				words.Store("now sleep:1h charge:a sleep:1h now signal:go")
+				words.Store("now sleep:1h signal:paid charge:a sleep:1h now signal:go")
 				f := must.Raise(t, n, e, "")
+				must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "paid"}))
 				deploy := func(script, signal string) {
 					time.Sleep(10 * time.Hour)
 					words.Store(script)
@@ -303,8 +311,17 @@ func TestAdoption_ALaterReleaseCannotDropATimeOrASleep(t *testing.T) {
 				deploy(adopted, "go")
 				must.OK(t, n.AdoptRun(t.Context(), f.ID()))
 
-				deploy(strings.Replace(adopted, dropped, "", 1), "more")
-				wantParked(t, n, f.ID(), "")
+				deploy(strings.Replace(adopted, c.old, c.now, 1), "more")
+				if c.old != "" {
+					wantParked(t, n, f.ID(), "")
+				}
+				if c.now != "" {
+					must.OK(t, n.AdoptRun(t.Context(), f.ID()))
+					time.Sleep(time.Minute)
+				}
+				if c.old == "" || c.now != "" {
+					wantState(t, n, f.ID(), record.OK)
+				}
 			}, e, charge)
 		})
 	}

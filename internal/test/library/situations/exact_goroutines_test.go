@@ -1,18 +1,22 @@
 package situations
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
 )
 
@@ -314,4 +318,141 @@ func TestReplay_ALoopPollsTheKeysOfAMap(t *testing.T) {
 		wantResult(t, must.Raise(t, n, e, ""), "78")
 		must.Equal(t, "calls of the handler", calls.Load(), 4)
 	}, e, poll)
+}
+
+// Each turn writes its key and reads it back. The node leaves during a step, and the next calls of the handler begin with
+// other keys. The recorded order comes last, if at all.
+func TestReplay_ATurnThatIsNewGetsNoRecordOfAnother(t *testing.T) {
+	for name, c := range map[string]struct {
+		leavesAt string   // the number of the read or write that is under way
+		orders   []string // of the handler's calls; the last one repeats
+		parks    bool
+	}{
+		"one finished turn":    {"write 2", []string{"abcd", "acbd", "bcad"}, true},
+		"equal results":        {"write 3", []string{"abcd", "abdc", "cdab", "abcd"}, false},
+		"a read is under way":  {"read 2", []string{"abcd", "bacd", "abcd"}, false},
+		"a new read, and late": {"write 3", []string{"abcd", "cabd", "abcd"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+				var calls, writes, reads atomic.Int64
+				var last, wrong atomic.Value
+				reached := make(chan struct{})
+				pause := func(step string, count *atomic.Int64) {
+					if fmt.Sprint(step, " ", count.Add(1)) == c.leavesAt {
+						close(reached)
+						time.Sleep(time.Second)
+					}
+				}
+				valueOf := func(key any) string { return fmt.Sprint(key == "a" || key == "b" && c.leavesAt == "write 3") }
+				write := &distgear.Action[string, string]{Name: "write", Do: func(_ context.Context, key string) (string, error) {
+					pause("write", &writes)
+					last.Store(key)
+					return "", nil
+				}}
+				read := &distgear.Action[string, string]{Name: "read", Do: func(context.Context, string) (string, error) {
+					pause("read", &reads)
+					return valueOf(last.Load()), nil
+				}}
+				e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+					for key := range strings.SplitSeq(c.orders[min(int(calls.Add(1)), len(c.orders))-1], "") {
+						if _, err := write.Run(ctx, r, distgear.Any(), key); err != nil {
+							return "", err
+						}
+						got, err := read.Run(ctx, r, distgear.Any(), "")
+						if err != nil {
+							return "", err
+						}
+						if got != valueOf(key) && (c.parks || int(calls.Load()) >= len(c.orders) || writes.Load() > 3 || reads.Load() > 2) {
+							wrong.Store(key)
+						}
+					}
+					return "", nil
+				})
+
+				nodes := network.New(geartest.Nodes{Count: 1})
+				worker, first := nodes.Here(), nodes.Node(nodes.Name(0))
+				must.OK(t, worker.Handle(write, read))
+				must.OK(t, first.Handle(e))
+				nodes.Settle()
+				f := must.Raise(t, first, e, "")
+				<-reached
+				must.OK(t, first.Leave(t.Context()))
+				must.OK(t, worker.Handle(e))
+				time.Sleep(time.Minute)
+
+				must.Equal(t, "the key with a wrong value", wrong.Load(), nil)
+				if c.parks {
+					wantParked(t, worker, f.ID(), "slices.Sorted")
+					return
+				}
+				wantState(t, worker, f.ID(), record.OK)
+				must.Equal(t, "calls of the handler", calls.Load(), int64(len(c.orders)))
+			})
+		})
+	}
+}
+
+// The step before each key is the same for all keys.
+func TestReplay_TwoTurnsDoNotSwapTheirFirstSteps(t *testing.T) {
+	var calls, numbers atomic.Int64
+	next := &distgear.Action[string, int64]{Name: "next", Do: func(context.Context, string) (int64, error) { return numbers.Add(1), nil }}
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		got, first := make([]int64, 2), int(calls.Add(1))-1
+		for i := range got {
+			key := (first + i) % 2
+			got[key], _ = next.Run(ctx, r, distgear.Any(), "")
+			_, _ = slow.Run(ctx, r, distgear.Any(), fmt.Sprint(key+1, "ms"))
+		}
+		return fmt.Sprint(got), r.Sleep(ctx, time.Hour)
+	})
+	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, ""), "[1 2]") }, e, next, slow)
+}
+
+// Two goroutines wait for one signal, and tell the caller which of them has taken it.
+func TestReplay_GoroutinesDoNotSwapMessagesThatHaveReplies(t *testing.T) {
+	for name, c := range map[string]struct {
+		first   func(call int) int
+		replies bool
+		want    string
+		parks   bool
+	}{
+		"the order recurs":         {func(call int) int { return call }, true, "[0 1]", false},
+		"the order does not recur": {func(call int) int { return min(call, 1) }, true, "[1 0]", true},
+		"a status":                 {func(call int) int { return min(call, 1) }, false, "[1 0]", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var calls atomic.Int64
+			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+				jobs := make([]int, 2)
+				inTurns(len(jobs), c.first(int(calls.Add(1))-1), func(i int) {
+					if m, err := r.Receive(ctx, "job"); err == nil && m.Decode(&jobs[i]) == nil && c.replies {
+						_ = m.Reply(i)
+					}
+				})
+				_ = r.SetStatus(fmt.Sprint(jobs))
+				return fmt.Sprint(jobs), cmp.Or(r.Sleep(ctx, time.Hour), r.Sleep(ctx, time.Hour))
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(10 * time.Millisecond)
+				for job := range 2 {
+					must.OK(t, n.TellRun(t.Context(), f.ID(), distgear.Signal{Name: "job", Value: job}))
+				}
+				time.Sleep(90 * time.Minute)
+				if c.parks {
+					wantParked(t, n, f.ID(), "receive it in one goroutine")
+					must.OK(t, n.AdoptRun(t.Context(), f.ID()))
+				}
+				if !c.replies {
+					must.Equal(t, "the status", string(must.FindRun(t, n, f.ID()).Status), strconv.Quote(c.want))
+				}
+				time.Sleep(2 * time.Hour)
+				if wantState(t, n, f.ID(), record.OK); !t.Failed() {
+					wantResult(t, f, c.want)
+				}
+			}, e)
+		})
+	}
 }

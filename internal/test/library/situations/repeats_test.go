@@ -429,6 +429,51 @@ func TestRepeats_AReplayDoesNotWaitForOtherWorkWithTheID(t *testing.T) {
 	})
 }
 
+// These runs have other inputs than their raises, so an input does not tell whether a run is the raised one.
+func TestRepeats_AReplayWaitsOnlyForTheRunThatItsRaiseHasReached(t *testing.T) {
+	counter := &distgear.Event[string, string]{Name: "counter", Durable: true, Retain: time.Minute, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		if rest, ok := strings.CutPrefix(in, "continued "); ok {
+			return "", r.Continue(rest)
+		}
+		_, _, err := r.ReceiveWithin(ctx, 0, "add")
+		return in, err
+	}}
+	signal := func(in string) distgear.RaiseOption { return distgear.Signal{Name: "add", ID: in} }
+
+	for name, c := range map[string]struct {
+		prefix string
+		option func(in string) distgear.RaiseOption
+		other  time.Duration // when other work gets the ID
+	}{
+		"a signal":                  {"", signal, 290 * time.Second},
+		"a signal to the ended run": {"", signal, 20 * time.Second},
+		"a debounce":                {"", func(string) distgear.RaiseOption { return distgear.Debounce{Key: "k", Quiet: time.Millisecond} }, 290 * time.Second},
+		"a run that has continued":  {"continued ", func(string) distgear.RaiseOption { return distgear.Key("k") }, 290 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			raise := func(ctx context.Context, n *distgear.Node, in string) string {
+				f, err := counter.Raise(ctx, n, c.prefix+in, distgear.ID("x"), c.option(in))
+				if err != nil {
+					return err.Error()
+				}
+				out, err := f.Wait(ctx)
+				return fmt.Sprintf("%q %v", out, errors.Is(err, distgear.ErrUnknown))
+			}
+			e := &distgear.Event[time.Duration, string]{Name: "waiter", Durable: true, On: func(ctx context.Context, r *distgear.Run, d time.Duration) (string, error) {
+				return raise(ctx, r.Node(), "mine"), r.Sleep(ctx, d)
+			}}
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				wantResult(t, must.Raise(t, n, e, 10*time.Second), `"mine" false`)
+				f := must.Raise(t, n, e, c.other+10*time.Second)
+				time.Sleep(c.other)
+				must.Equal(t, "the other run", raise(t.Context(), n, "another"), `"another" false`)
+				wantResult(t, f, `"" true`)
+			}, counter, e)
+		})
+	}
+}
+
 func TestRepeats_ARetryRepeatsNoChangeAfterTheFailure(t *testing.T) {
 	var w world
 	note := noting(&w)

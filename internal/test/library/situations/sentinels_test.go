@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/record"
 )
@@ -29,11 +31,36 @@ func TestReplay_ARewordedSentinelParksTheRun(t *testing.T) {
 		}
 		return "", m.Fail(errDeclined)
 	}}
+	var jobs *executor.Executor
 	sources := map[string]func(context.Context, *distgear.Run) error{
 		"step": func(ctx context.Context, r *distgear.Run) error {
 			return lastOf(charge.Run(ctx, r, distgear.Any(), ""))
 		},
 		"child": func(ctx context.Context, r *distgear.Run) error { return lastOf(bank.Run(ctx, r, distgear.Any(), "")) },
+		"future": func(ctx context.Context, r *distgear.Run) error {
+			f, err := bank.Raise(ctx, r.Node(), "", distgear.ID("raised"))
+			if err != nil {
+				return err
+			}
+			return lastOf(f.Wait(ctx))
+		},
+		"task": func(ctx context.Context, r *distgear.Run) error {
+			f, err := executor.Submit(ctx, jobs, charge, "", executor.ID("submitted"))
+			if err != nil {
+				return err
+			}
+			return lastOf(f.Wait(ctx))
+		},
+		"sleep": func(ctx context.Context, r *distgear.Run) error {
+			ctx, cancel := context.WithTimeoutCause(ctx, time.Millisecond, errDeclined)
+			defer cancel()
+			return r.Sleep(ctx, time.Hour)
+		},
+		"signal": func(ctx context.Context, r *distgear.Run) error {
+			ctx, cancel := context.WithTimeoutCause(ctx, time.Millisecond, errDeclined)
+			defer cancel()
+			return lastOf(r.Receive(ctx, "never"))
+		},
 		"reply": func(ctx context.Context, r *distgear.Run) error {
 			return r.Node().AskRun(ctx, "bank", distgear.Signal{Name: "charge", ID: "1"}, nil)
 		},
@@ -43,6 +70,10 @@ func TestReplay_ARewordedSentinelParksTheRun(t *testing.T) {
 		{"reworded", "step", "expired refused", "expired refused declined", "true"},
 		{"reworded in a child", "child", "expired refused", "refused declined", "true"},
 		{"reworded in a reply", "reply", "expired refused", "refused declined", "true"},
+		{"reworded in a future", "future", "expired refused", "refused declined", "true"},
+		{"reworded in a task", "task", "expired refused", "refused declined", "true"},
+		{"reworded in the cause of a sleep", "sleep", "expired refused", "refused declined", "true"},
+		{"reworded in the cause of a wait", "signal", "expired refused", "refused declined", "true"},
 		{"adopted", "step", "expired refused", "expired refused", "false"},
 		{"a test is added", "step", "stolen expired declined", "", "true"},
 		{"a test is removed", "step", "expired", "", "false"},
@@ -60,6 +91,13 @@ func TestReplay_ARewordedSentinelParksTheRun(t *testing.T) {
 			})
 
 			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				jobs = executor.Config{Durable: true, Retain: 24 * time.Hour}.New(n, "jobs")
+				ctx, stop := context.WithCancel(t.Context())
+				var worker sync.WaitGroup
+				worker.Go(func() { _ = jobs.Work(ctx, 1, charge) })
+				defer worker.Wait()
+				defer stop()
+
 				texts.Store("expired declined")
 				must.Raise(t, n, bank, "asked", distgear.ID("bank"))
 				f := must.Raise(t, n, e, "")
