@@ -23,6 +23,7 @@ type branch struct {
 	run      *Run
 	parent   *branch   // the branch in which First was called, or nil
 	siblings []*branch // all branches of the call, with this one
+	caller   string    // see callerOf
 
 	// Its plans and its waits for signals tell its call of First from others.
 	named                  map[string]bool
@@ -58,8 +59,10 @@ func (r *Run) First(ctx context.Context, functions []func(context.Context) error
 		r.durable.replay.noteCall(trailRace)
 	}
 	before := r.durable.latestCall()
+	parent := r.branchOf(ctx)
+	caller := r.durable.callerOf(parent)
 	for i := range branches {
-		branches[i] = &branch{run: r, parent: r.branchOf(ctx), siblings: branches}
+		branches[i] = &branch{run: r, parent: parent, siblings: branches, caller: caller}
 	}
 	r.mu.Unlock()
 

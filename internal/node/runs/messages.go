@@ -61,9 +61,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 	ds.replay.noteCall(trailSignal)
 	in := ds.beginCall(ctx)
 	in.noteNamed(journal.SignalValue, q.Names[0])
-	if in == nil {
-		ds.noteWaiter(q.Names)
-	}
+	ds.noteWaiter(in, q.Names)
 	recorded := ds.claimSignal(ctx, in, &q)
 	if ds.stopErr != nil {
 		r.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 // if it replies otherwise to a signal for which several goroutines wait. With one goroutine, a release may change its
 // replies freely.
 
-// sharedWaits has the waits for signals outside First, in a run that is resumed. Run.mu guards it.
+// sharedWaits has the waits for signals in a run that is resumed. Run.mu guards it.
 type sharedWaits struct {
 	byName map[string]*sharedWait
 	any    bool // one of them isShared
@@ -33,13 +33,25 @@ func (s *sharedWaits) of(name string) *sharedWait {
 	return s.byName[name]
 }
 
-// noteWaiter notes that the calling goroutine waits for some signals.
-func (ds *durableState) noteWaiter(names []string) {
-	if !ds.resumed {
+// callerOf returns the goroutine that makes a call in a resumed run, and otherwise "". A branch of First stands for the
+// goroutine that has begun the race. ds and in may be nil.
+func (ds *durableState) callerOf(in *branch) string {
+	switch {
+	case ds == nil, !ds.resumed:
+		return ""
+	case in != nil:
+		return in.caller
+	}
+	return goroutineID()
+}
+
+// noteWaiter notes that a goroutine waits for some signals.
+func (ds *durableState) noteWaiter(in *branch, names []string) {
+	goroutine := ds.callerOf(in)
+	if goroutine == "" {
 		return
 	}
 
-	goroutine := goroutineID()
 	for _, name := range names {
 		w := ds.sharedWaits.of(name)
 		if w.goroutine == "" {

@@ -393,6 +393,35 @@ func TestReplay_ATurnThatIsNewGetsNoRecordOfAnother(t *testing.T) {
 	}
 }
 
+// The turns have several steps and share none, so the run resumes at each place of the second loop.
+func TestReplay_TwoLoopsOverAMapResumeHalfway(t *testing.T) {
+	var w world
+	reserve, charge, ship := w.action("reserve"), w.action("charge"), w.action("ship")
+	e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+		keys := map[string]bool{}
+		for i := range 12 {
+			keys[strconv.Itoa(i)] = true
+		}
+		for key := range keys {
+			err = cmp.Or(err, lastOf(reserve.Run(ctx, r, distgear.Any(), "reserve "+key)))
+		}
+		for key := range keys {
+			err = cmp.Or(err, lastOf(charge.Run(ctx, r, distgear.Any(), "charge "+key)), r.Sleep(ctx, time.Hour), lastOf(ship.Run(ctx, r, distgear.Any(), "ship "+key)))
+			if err != nil {
+				break
+			}
+		}
+		return "", err
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		time.Sleep(24 * time.Hour)
+		wantState(t, n, f.ID(), record.OK)
+		must.Equal(t, "effects", len(w.list()), 36)
+	}, e, reserve, charge, ship)
+}
+
 // The step before each key is the same for all keys.
 func TestReplay_TwoTurnsDoNotSwapTheirFirstSteps(t *testing.T) {
 	var calls, numbers atomic.Int64
@@ -419,6 +448,7 @@ func TestReplay_GoroutinesDoNotSwapMessagesThatHaveReplies(t *testing.T) {
 	}{
 		"the order recurs":         {func(call int) int { return call }, true, "[0 1]", false},
 		"the order does not recur": {func(call int) int { return min(call, 1) }, true, "[1 0]", true},
+		"in races":                 {func(call int) int { return min(call, 1) }, true, "[1 0]", true},
 		"a status":                 {func(call int) int { return min(call, 1) }, false, "[1 0]", false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -426,8 +456,17 @@ func TestReplay_GoroutinesDoNotSwapMessagesThatHaveReplies(t *testing.T) {
 			e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
 				jobs := make([]int, 2)
 				inTurns(len(jobs), c.first(int(calls.Add(1))-1), func(i int) {
-					if m, err := r.Receive(ctx, "job"); err == nil && m.Decode(&jobs[i]) == nil && c.replies {
-						_ = m.Reply(i)
+					take := func(ctx context.Context) error {
+						m, err := r.Receive(ctx, "job")
+						if err == nil && m.Decode(&jobs[i]) == nil && c.replies {
+							err = m.Reply(i)
+						}
+						return err
+					}
+					if name == "in races" {
+						_, _ = r.First(ctx, take, signalBranch(r, "stop"))
+					} else {
+						_ = take(ctx)
 					}
 				})
 				_ = r.SetStatus(fmt.Sprint(jobs))
