@@ -304,5 +304,6 @@ func (n *Node) offeredKinds() []string {
 		}
 	}
 	ks = append(ks, n.api.OfferedKinds()...)
-	return members.WithTraits(ks, n.claims.list())
+	ks, _ = members.WithTraits(ks, n.claims.list()) // claimNames has checked that they fit
+	return ks
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/userjson"
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/node/nodeapi"
@@ -173,6 +174,24 @@ func (c *nameClaims) remove(kinds []string) {
 	}
 }
 
+// hasSpaceFor reports whether the node can announce handlers with their traits, beside all that it announces now.
+func (n *Node) hasSpaceFor(hs []Handler, traits []string) bool {
+	kinds := n.offeredKinds()
+	for _, h := range hs {
+		e, isEvent := h.(durableEvent)
+		for _, kind := range nodeapi.KindsOf(h) {
+			kinds = append(kinds, kind)
+			if isEvent && e.durable() {
+				kinds = append(kinds, durableKindPrefix+kind)
+			} else if !isEvent && limitsOf(h) != nil {
+				kinds = append(kinds, runlog.LimitedPrefix+kind)
+			}
+		}
+	}
+	_, fits := members.WithTraits(kinds, traits)
+	return fits
+}
+
 // claimNames announces the traits of handlers before the node offers them. It returns ErrRefused if another node has
 // an unrelated handler under one of their names. While the node joins, its request has the traits. If the hub does not
 // respond, the node takes no work until it has: see mayTakeWork.
@@ -182,6 +201,11 @@ func (n *Node) claimNames(prefix string, hs []Handler) (release func(), err erro
 	}
 
 	kinds := traitKinds(prefix, hs)
+	if !n.hasSpaceFor(hs, kinds) {
+		return nil, fmt.Errorf("%w: this node has more handlers than the hub can compare with those of other nodes: "+
+			"spread them over several nodes, shorten their names, or add `SharesName: true` to some", ErrInvalid)
+	}
+
 	n.claims.asking.Add(1)
 	defer n.claims.asking.Add(-1)
 	n.claims.add(kinds)

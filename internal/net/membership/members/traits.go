@@ -62,15 +62,17 @@ func IsRefusalOf(reason, kind string) bool {
 	return strings.Contains(reason, fmt.Sprintf("%s %q", StrangerText, name))
 }
 
-// WithTraits returns the kinds and the traits together, sorted. It leaves out the traits if the hub would not take
-// so many.
-func WithTraits(kinds, traits []string) []string {
-	all := slices.Concat(kinds, traits)
-	if kindsFault(all) != "" {
-		all = kinds
+// WithTraits returns the kinds and the traits together, sorted, and reports whether the hub takes so many. To make
+// them fit, it leaves out the handlers of which no trait is known.
+func WithTraits(kinds, traits []string) (all []string, fits bool) {
+	if all = slices.Concat(kinds, traits); kindsFault(all) != "" {
+		all = slices.DeleteFunc(all, func(kind string) bool {
+			_, encoded, ok := cutTraits(kind)
+			return ok && decodeTraits(encoded) == Traits{}
+		})
 	}
 	slices.Sort(all)
-	return all
+	return all, kindsFault(all) == ""
 }
 
 // cutTraits returns the name of the handler and the encoded traits that a kind has, and reports whether it has any.

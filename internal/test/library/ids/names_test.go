@@ -2,6 +2,7 @@ package ids_test
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -48,6 +49,24 @@ func TestName_IsRefusedToAnUnrelatedHandler(t *testing.T) {
 
 		// The next release of the shop has both renamed the type and added a field.
 		network.JoinHub(shop, "next", notify[alarm](), escalate[mail]())
+	})
+}
+
+func TestName_IsNotLeftUncomparedAmongManyHandlers(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		many := func(sharesName bool) (all []distgear.Handler) {
+			for i := range 2000 {
+				a := notify[mail]()
+				a.Name, a.SharesName = fmt.Sprint("notify-", i), sharesName
+				all = append(all, a)
+			}
+			return all
+		}
+		ops := network.JoinHub(network.StartHub("shop", time.Minute, notify[mail](), escalate[mail]()), "ops")
+		must.Fail(t, ops.Handle(many(false)...), distgear.ErrInvalid, "SharesName: true")
+
+		must.OK(t, ops.Handle(many(true)...))
+		must.Fail(t, ops.Handle(notify[alarm]()), distgear.ErrRefused, `"notify"`)
 	})
 }
 
