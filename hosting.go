@@ -84,8 +84,8 @@ func (n *Node) hostHub(ctx context.Context, conn *broker.ConnConfig) error {
 
 	n.hub, n.hostedURL, conn.Server = started, n.cfg.Serve, hubapi.Of(started).Server()
 	n.api.AuditUploads = hubapi.Of(started).AuditUploads
-	if n.server = conn.Server; n.server != nil {
-		n.hostedURL = started.URL()
+	if conn.Server != nil {
+		n.server, n.hostedURL = conn.Server, started.URL()
 	}
 	return nil
 }

@@ -260,9 +260,9 @@ func TestCopiesState_ABrokenLeaseIsReported(t *testing.T) {
 			return c, "without its directory"
 		},
 		"never a directory": func(t *testing.T, h *programHub) (*textCopy, string) {
-			restartIn(t, h, "")
+			restartIn(t, h, hub.InMemory)
 			c := joinText(t, h.run)
-			restartIn(t, h, "")
+			restartIn(t, h, hub.InMemory)
 			return c, "only in memory"
 		},
 

@@ -51,7 +51,9 @@ func TestLogger_LinesCarryRunAndStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-run.Done()
-	<-task.Done()
+	if _, err := task.Wait(ctx); err == nil {
+		t.Fatal("the task has succeeded")
+	}
 	if err := n.Leave(ctx); err != nil {
 		t.Fatal(err)
 	}

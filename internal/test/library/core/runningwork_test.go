@@ -312,7 +312,7 @@ func TestRunningWork_ChainsEnd(t *testing.T) {
 					if name == "send" || name == "goroutine" {
 						return a.Send(ctx, n, distgear.Any(), "")
 					}
-					_, err := e.Raise(ctx, n, "")
+					_, err := e.Raise(distgear.Repeatable(ctx), n, "")
 					return err
 				}
 				a.Do = func(ctx context.Context, _ string) (string, error) {
