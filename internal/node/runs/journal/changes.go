@@ -9,7 +9,7 @@ const changeValue = "changed by "
 
 // refusalMark is the content of the ExactValue record of a journal whose handler was refused all other changes outside
 // its run.
-const refusalMark = "refuses repeats"
+const refusalMark = "r" // each journal has it
 
 // FirstRecord returns the record that marks a new journal.
 func FirstRecord() *Record { return &Record{Kind: Value, Name: ExactValue, Input: []byte(refusalMark)} }
