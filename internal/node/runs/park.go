@@ -48,6 +48,10 @@ func (ds *durableState) awaitRecordedCalls(returned error) {
 
 	p := &ds.replay
 	if !p.running {
+		// A loop over a map may now come to its failing turn first. The journal has all that the undos of the others need.
+		if p.lenient && ds.rollbackBegun && returned != nil {
+			p.endWithout(p.missingCalls())
+		}
 		ds.checkSentinels()
 		return
 	}

@@ -65,6 +65,43 @@ func TestRollback_BeginsNothingNew(t *testing.T) {
 	}
 }
 
+// A deploy adds a call during the rollback, and a loop over a map then comes to its failing turn first.
+func TestRollback_EndsAlthoughALoopFailsEarlierAfterADeploy(t *testing.T) {
+	var w world
+	a, b, fail := w.action("a"), w.action("b"), w.action("fail")
+	a.Undo = func(context.Context, distgear.Did[string, string]) error {
+		return distgear.Permanent(errors.New("refused"))
+	}
+	fail.Do = func(context.Context, string) (string, error) { return "", distgear.Clean(errGivenUp) }
+
+	e := &redeployed{Event: saga(giveUp), next: saga(giveUp)}
+	e.On = func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		for _, step := range []*distgear.Action[string, string]{a, b} {
+			if _, err := step.Run(ctx, r, distgear.Any(), in); err != nil {
+				return "", err
+			}
+		}
+		return fail.Run(ctx, r, distgear.Any(), in)
+	}
+	e.next.On = func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		if _, err := a.Run(ctx, r, distgear.Any(), in); err != nil {
+			return "", err
+		}
+		r.Now()
+		return fail.Run(ctx, r, distgear.Any(), in)
+	}
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e.Event, "x")
+		time.Sleep(24 * time.Hour)
+		e.deployed.Store(true)
+		must.OK(t, n.ResolveUndo(t.Context(), f.ID(), "a", record.Skip, "it can stay"))
+		time.Sleep(time.Hour)
+		wantState(t, n, f.ID(), record.Failed)
+		w.want(t, "a x", "b x", "undo b x")
+	}, a, b, fail, e)
+}
+
 // A handler that looks at its context returns before its plans when it is called for the cancellation.
 func TestRollback_StopsAtAPivotThatTheHandlerSkips(t *testing.T) {
 	var w world
