@@ -89,6 +89,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	// and try another one, rather than that the command has failed.
 	n.flushProgress()
 	hubAnswers := n.endMembership(ctx, timeout)
+	if hostedErr != nil && hubAnswers && n.otherHubsContinue(ctx) {
+		hostedErr = nil
+	}
 	if hubAnswers && workErr == nil {
 		if why := n.awaitWork(ctx); why != nil { // an undo may have come meanwhile (S13)
 			workErr = n.unfinishedError(why)

@@ -3,9 +3,11 @@ package distgear
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/net/membership/members"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 )
@@ -46,13 +48,13 @@ type localSend struct{ node *Node }
 // Report implements transport.Receiver.
 func (s localSend) Report(rep wire.Report) { s.node.noteDroppedSend(&rep) }
 
-// checkHostedData returns an ErrDropped if data end with the hub that this node hosts, and the user has not asked
-// for memory.
+// checkHostedData returns an ErrDropped if the hub that this node hosts has data only in memory, and the user has not
+// asked for that. The error is void if otherHubsContinue.
 func (n *Node) checkHostedData(ctx context.Context) error {
 	if n.server == nil || n.cfg.Dir != "" || n.api.IsUnstored == nil {
 		return nil
 	}
-	if n.cfg.Peers != "" && n.server.ConnectedPeers() != 1 { // of three hubs, the second to leave ends the majority
+	if n.cfg.Peers != "" && len(n.server.PeerNames()) == 0 { // the data have ended with the second of the three hubs
 		return nil
 	}
 
@@ -66,4 +68,26 @@ func (n *Node) checkHostedData(ctx context.Context) error {
 		return fmt.Errorf("%w: this process hosts a hub without a directory, which had %s: %s", ErrDropped, data, remedy)
 	}
 	return nil
+}
+
+// otherHubsContinue reports whether two other hubs run, whose nodes have not left. The caller has ended this node's
+// membership. The ledger orders the leaves, so of two hubs that stop at the same time, at least one knows of the other.
+func (n *Node) otherHubsContinue(ctx context.Context) bool {
+	const majority = 2
+	if len(n.server.PeerNames()) < majority {
+		return false
+	}
+
+	ctx, cancel := stopContext(ctx)
+	defer cancel()
+	in, err := n.api.Inspect(ctx, ledger.Query{What: ledger.Status})
+	if err != nil {
+		return false
+	}
+
+	peers := n.server.PeerNames()
+	hasLeft := func(m ledger.NodeStatus) bool {
+		return m.State == members.Left.String() && slices.Contains(peers, m.Name)
+	}
+	return len(peers) >= majority && !slices.ContainsFunc(in.Hub.Nodes, hasLeft)
 }

@@ -99,7 +99,7 @@ type Node struct {
 	placement   *membership.Placer                 // chooses the node for a command
 	api         nodeapi.Node                       // this node as objects, tasks and durable runs see it
 	hub         hostedHub                          // nil unless this process hosts it
-	server      interface{ ConnectedPeers() int }  // the NATS server of that hub; nil if it is external
+	server      interface{ PeerNames() []string }  // the NATS server of that hub; nil if it is external
 	hostedURL   string                             // the address of that hub
 	conn        *broker.Conn                       // nil without a hub, which a node that is alone has only with Dir
 	endpoint    *transport.Endpoint                // nil without a hub

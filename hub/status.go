@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/distgear/distgear/internal/hub/hubdir"
 	"github.com/distgear/distgear/internal/ledger"
 	"github.com/distgear/distgear/internal/ledger/replica"
 	"github.com/distgear/distgear/internal/net/broker"
@@ -19,6 +20,9 @@ func (h *instance) status(ctx context.Context, srv *ledgerServer) *ledger.HubSta
 		Engine: h.conn.ServerVersion(), Time: time.Now().UnixNano(), Peers: len(h.cfg.Peers), Foreign: h.server == nil, Dir: h.cfg.Dir,
 	}
 	st.ProgramsWait, st.DirVersions = h.programs.Shortage(), h.dirVersions
+	if h.cfg.Dir != "" && st.Peers > 0 {
+		st.LogGroups = hubdir.LogGroups(h.cfg.Dir, h.cfg.Cluster)
+	}
 	st.Problems, st.Supplies = h.problems.ofAllHubs(st.Name), h.suppliesOfAllHubs()
 	if srv == nil {
 		return st

@@ -65,7 +65,8 @@ type HubStatus struct {
 
 	Backups []BackupStatus `json:"backups,omitempty"`
 
-	DirVersions []int64 `json:"dirVersions,omitempty"` // the hubdir.Versions with which the hub has started
+	DirVersions []int64  `json:"dirVersions,omitempty"` // the hubdir.Versions with which the hub has started
+	LogGroups   []string `json:"logGroups,omitempty"`   // the hubdir.LogGroups of a hub of three
 
 	ProgramsWait string `json:"programsWait,omitempty"` // why large program runs wait for room
 }

@@ -172,16 +172,22 @@ func HasLog(path, cluster string) bool {
 	return stored.Streams[ledger.LogName(cluster)].HasData
 }
 
-// SingleOwner returns the cluster whose records the directory at path has, unless it belongs to a hub of three. It does not
+// ReadOwner returns the Cluster and the Hubs of the records that the directory at path has, if it has any. It does not
 // lock the directory.
-func SingleOwner(path string) (cluster string, ok bool) {
+func ReadOwner(path string) (owner Owner, ok bool) {
 	stored, _ := broker.ReadStored(path) // as in HasLog
 	for _, name := range clusters(stored) {
-		if stored.Streams[ledger.LogName(name)].Replicas <= 1 {
-			return name, true
+		if !ok || owner.Hubs > 1 {
+			owner, ok = Owner{Cluster: name, Hubs: hubsOf(stored.Streams[ledger.LogName(name)])}, true
 		}
 	}
-	return "", false
+	return owner, ok
+}
+
+// LogGroups returns the broker.StoredStream.Groups of a cluster's log in the directory at path, without locking it.
+func LogGroups(path, cluster string) []string {
+	stored, _ := broker.ReadStored(path) // as in HasLog
+	return stored.Streams[ledger.LogName(cluster)].Groups
 }
 
 // LastNode returns the life of the node whose hub has opened the directory last, or 0 if that hub had no node.

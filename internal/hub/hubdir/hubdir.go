@@ -111,6 +111,7 @@ func (d *Dir) load(note string, lockMissing bool) (err error) {
 	if d.found, d.recorded, err = readRecord(d.path); err != nil {
 		return err
 	}
+	d.found.settleVersion(d.path)
 
 	if lockMissing && d.recorded { // a copy that has not come as far as the lock file
 		d.state = stateOpen
@@ -201,6 +202,7 @@ func (d *Dir) seal(checksums bool) (err error) {
 	if d.record.Files, err = listFiles(d.path, checksums); err != nil {
 		return err
 	}
+	d.record.Changing = false
 	if err := d.writeRecord(); err != nil {
 		return err
 	}

@@ -41,6 +41,7 @@ type Record struct {
 	Salvage bool `json:"salvage,omitempty"` // only an operator writes it: see Dir.WantsSalvage
 
 	Versions Versions `json:"versions,omitempty"`
+	Changing bool     `json:"changing,omitempty"` // the store may have changed since the last version: see settleVersion
 
 	Stamp  string    `json:"stamp"`           // drawn at each write: directories with the same one are copies of each other
 	Backup time.Time `json:"backup,omitzero"` // when the backup was made, if this is one

@@ -2,8 +2,14 @@ package hubdir
 
 import (
 	"context"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/distgear/distgear/internal/net/broker"
 )
 
 // maxVersions is how many versions a record remembers.
@@ -52,7 +58,44 @@ func (r *Record) versions() Versions {
 // ReadVersions returns the Versions of the directory at path, without locking it.
 func ReadVersions(path string) Versions {
 	r, _, _ := readRecord(path) // Open reports a record that cannot be read
+	r.settleVersion(path)
 	return r.versions()
+}
+
+// settleVersion makes the last version of a hub that runs, or was killed, depend on the sizes of the store's files.
+// A copy that was made after the kill then has the version of its source, and one that was made before does not.
+func (r *Record) settleVersion(path string) {
+	if !r.Changing || len(r.Versions) == 0 {
+		return
+	}
+
+	sum := crc32.NewIEEE()
+	names, _ := broker.StoredFiles(path) // Open reports a store that cannot be read
+	for _, name := range names {
+		file, _ := describeFile(path, name, false)
+		_, _ = fmt.Fprintln(sum, name, file.Size) // a hash cannot fail
+	}
+	r.Versions[len(r.Versions)-1] += int64(sum.Sum32() >> 8) // at most 17 ms, so it is still a time
+}
+
+// handoverName is the file that says which ledger is known to have had which version of the directory.
+const handoverName = "distgear.handover"
+
+func handoverText(ledgerID uint64, version int64) string { return fmt.Sprintln(ledgerID, version) }
+
+// RecordHandover records in the directory at path that a ledger descends from one of its versions. That ledger's
+// hub forgets it after maxVersions starts, or when it is restored from a backup.
+func RecordHandover(path string, ledgerID uint64, version int64) {
+	if !WasHandedOver(path, ledgerID, version) {
+		// Without the file, a later check refuses the directory.
+		_ = os.WriteFile(filepath.Join(path, handoverName), []byte(handoverText(ledgerID, version)), 0o600)
+	}
+}
+
+// WasHandedOver reports whether the last RecordHandover had these arguments.
+func WasHandedOver(path string, ledgerID uint64, version int64) bool {
+	text, _ := os.ReadFile(filepath.Join(path, handoverName)) // most directories have none
+	return string(text) == handoverText(ledgerID, version)
 }
 
 // Versions returns the versions that the directory had when it was opened.
@@ -63,7 +106,7 @@ func (d *Dir) beginVersion(ctx context.Context) {
 	d.record.Versions = d.Versions()
 	if d.hasOwnVersion = ctx.Value(inspectionKey{}) == nil; d.hasOwnVersion {
 		kept := d.record.Versions[max(len(d.record.Versions)+1-maxVersions, 0):]
-		d.record.Versions = append(slices.Clone(kept), kept.Latest())
+		d.record.Versions, d.record.Changing = append(slices.Clone(kept), kept.Latest()), true
 	}
 }
 

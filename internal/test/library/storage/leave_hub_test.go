@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,9 @@ func TestLeave_ReportsTheContentOfAnUnstoredHub(t *testing.T) {
 	for want, use := range map[string]func(ctx context.Context, n *distgear.Node) error{
 		"": func(ctx context.Context, n *distgear.Node) error {
 			return errOf(shared.NewMap[string, int](n, "empty").Len(ctx))
+		},
+		`the latch "ready"`: func(ctx context.Context, n *distgear.Node) error {
+			return errOf(shared.NewLatch(n, "ready", 2).CountDown(ctx, "a"))
 		},
 		"open durable runs": func(ctx context.Context, n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) },
 		`the queue "mail"`: func(ctx context.Context, n *distgear.Node) error {
@@ -44,19 +48,41 @@ func TestLeave_ReportsTheContentOfAnUnstoredHub(t *testing.T) {
 	}
 }
 
-func TestLeave_TheSecondOfThreeUnstoredHubsReportsTheirContent(t *testing.T) {
+// hostThree starts three nodes that host hubs, on directories in parent unless that is empty.
+func hostThree(t *testing.T, parent string) []*distgear.Node {
+	t.Helper()
 	ctx, routes := t.Context(), testkit.FreeAddrs(t, 3)
 	hosts, errs := make([]*distgear.Node, 3), make([]error, 3)
 	var joins sync.WaitGroup
 	for i, route := range routes {
 		joins.Go(func() {
-			name := distgear.NodeName(fmt.Sprint("h", i))
-			hosts[i], errs[i] = tryJoin(ctx, t, distgear.Config{Name: name, Serve: "127.0.0.1:0", Route: route, Peers: strings.Join(routes, ",")})
+			cfg := distgear.Config{Name: distgear.NodeName(fmt.Sprint("h", i)), Serve: "127.0.0.1:0", Route: route, Peers: strings.Join(routes, ",")}
+			if parent != "" {
+				cfg.Dir = filepath.Join(parent, string(cfg.Name))
+			}
+			hosts[i], errs[i] = tryJoin(ctx, t, cfg)
 		})
 	}
 	joins.Wait()
 	must.OK(t, errors.Join(errs...))
+	return hosts
+}
 
+func TestLeave_ThreeUnstoredHubsThatStopTogetherReportTheirContent(t *testing.T) {
+	ctx, hosts := t.Context(), hostThree(t, "")
+	must.OK(t, shared.NewMap[string, int](hosts[0], "stock").Store(ctx, "desk", 1))
+
+	errs := make([]error, len(hosts))
+	var leaves sync.WaitGroup
+	for i, host := range hosts {
+		leaves.Go(func() { errs[i] = host.Leave(ctx) })
+	}
+	leaves.Wait()
+	must.Fail(t, errors.Join(errs...), distgear.ErrDropped, "--dir data")
+}
+
+func TestLeave_TheSecondOfThreeUnstoredHubsReportsTheirContent(t *testing.T) {
+	ctx, hosts := t.Context(), hostThree(t, "")
 	stock := shared.NewMap[string, int](hosts[1], "stock")
 	must.OK(t, errors.Join(stock.Store(ctx, "desk", 1), hosts[0].Leave(ctx)))
 	testkit.Eventually(t, "two hubs serve", func() bool { return stock.Store(ctx, "desk", 2) == nil })

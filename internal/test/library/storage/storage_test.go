@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/gateway"
 	"github.com/distgear/distgear/hub"
 	"github.com/distgear/distgear/internal/net/broker"
+	"github.com/distgear/distgear/internal/test/compat"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -165,11 +166,24 @@ func TestDir_IsNotLeftBehind(t *testing.T) {
 		"schedules": func(n *distgear.Node) error {
 			return schedule.EveryWith(ctx, n, "yearly", "@yearly", order, "desk", schedule.Config{})
 		},
-		`the map "stock"`: func(n *distgear.Node) error { return shared.NewMap[string, int](n, "stock").Store(ctx, "desk", 1) },
+		`the map "stock"`:       func(n *distgear.Node) error { return shared.NewMap[string, int](n, "stock").Store(ctx, "desk", 1) },
+		`the latch "ready"`:     func(n *distgear.Node) error { return errOf(shared.NewLatch(n, "ready", 1).CountDown(ctx, "a")) },
+		`the wait group "jobs"`: func(n *distgear.Node) error { return shared.NewWaitGroup(n, "jobs").Add(ctx, 1) },
+		`"schema"`: func(n *distgear.Node) error {
+			return shared.NewOnce(n, "schema").Do(ctx, func(context.Context) error { return nil })
+		},
 	} {
 		dir := fillDir(t, use)
 		must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Hub: url, Dir: dir})), distgear.ErrInvalid, want, "distgear hub --dir "+dir)
 	}
+}
+
+func TestDir_WithTheStateOfCopiesIsNotLeftBehind(t *testing.T) {
+	ctx, dir := t.Context(), t.TempDir()
+	compat.Unpack(t, "../../compat/testdata/copies/state-2.tgz", dir)
+
+	url := join(ctx, t, distgear.Config{Serve: "127.0.0.1:0", Dir: distgear.InMemory}).HubURL()
+	must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Hub: url, Dir: dir})), distgear.ErrInvalid, "has the state")
 }
 
 func TestDir_BesideAHubIsHarmless(t *testing.T) {
@@ -218,9 +232,8 @@ func TestDir_UsedAfterItsCopyIsNotLeftBehind(t *testing.T) {
 	}
 
 	t.Run("backup", func(t *testing.T) {
-		dir, backup, moved := t.TempDir(), filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "moved")
-		old := fillDir(t, func(n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) })
-		must.OK(t, os.CopyFS(dir, os.DirFS(old)))
+		backup, moved := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "moved")
+		dir := fillDir(t, func(n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) })
 
 		n := join(ctx, t, distgear.Config{Dir: dir, Serve: "127.0.0.1:0"})
 		must.OK(t, hub.Backup(ctx, backup, hub.BackupConfig{URLs: n.HubURL(), Logger: testcluster.Quiet()}))
@@ -228,10 +241,67 @@ func TestDir_UsedAfterItsCopyIsNotLeftBehind(t *testing.T) {
 
 		url := join(ctx, t, distgear.Config{Dir: moved, Serve: "127.0.0.1:0"}).HubURL()
 		must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Dir: dir, Hub: url})), distgear.ErrInvalid, "used after")
-		for range 2 { // the first check is no use of the directory
-			join(ctx, t, distgear.Config{Dir: old, Hub: url})
-		}
 	})
+}
+
+func TestDir_StaysAcceptedOnlyIfItWasVerified(t *testing.T) {
+	ctx := t.Context()
+	verified := fillDir(t, func(n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) })
+	usedAgain, moved := copyDir(t, verified), copyDir(t, verified)
+	n := join(ctx, t, distgear.Config{Dir: usedAgain})
+	must.OK(t, errors.Join(errOf(order.Raise(ctx, n, "unpaid")), n.Leave(ctx)))
+
+	url := join(ctx, t, distgear.Config{Dir: moved, Serve: "127.0.0.1:0"}).HubURL()
+	join(ctx, t, distgear.Config{Dir: verified, Hub: url})
+
+	// A backup does not know the versions of the hub's directory.
+	backup := filepath.Join(t.TempDir(), "backup")
+	must.OK(t, hub.Backup(ctx, backup, hub.BackupConfig{URLs: url, Logger: testcluster.Quiet()}))
+	url = join(ctx, t, distgear.Config{Dir: backup, Serve: "127.0.0.1:0"}).HubURL()
+
+	join(ctx, t, distgear.Config{Dir: verified, Hub: url})
+	must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Dir: usedAgain, Hub: url})), distgear.ErrInvalid, "open durable runs", "remove Dir")
+}
+
+// copyDir returns a copy of a directory. That of a directory in use is what a kill would leave.
+func copyDir(t *testing.T, dir string) (copied string) {
+	t.Helper()
+	testkit.Eventually(t, "no file vanishes during the copy", func() bool {
+		copied = t.TempDir()
+		return os.CopyFS(copied, os.DirFS(dir)) == nil
+	})
+	return copied
+}
+
+func TestDir_OfAKilledProcessIsNotLeftBehind(t *testing.T) {
+	ctx, dir := t.Context(), t.TempDir()
+	n := join(ctx, t, distgear.Config{Dir: dir, Serve: "127.0.0.1:0"})
+	stock := shared.NewMap[string, int](n, "stock")
+	must.OK(t, stock.Store(ctx, "desk", 1))
+	killedEarly := copyDir(t, dir)
+	must.OK(t, stock.Store(ctx, "lamp", 1))
+	killedLate := copyDir(t, dir)
+
+	url := join(ctx, t, distgear.Config{Dir: copyDir(t, killedEarly), Serve: "127.0.0.1:0"}).HubURL()
+	for range 2 { // the first check changes nothing
+		join(ctx, t, distgear.Config{Dir: killedEarly, Hub: url})
+		must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Dir: killedLate, Hub: url})), distgear.ErrInvalid, `the map "stock"`)
+	}
+}
+
+func TestDir_OfOneHubOfThreeIsNotLeftBehind(t *testing.T) {
+	ctx, three := t.Context(), filepath.Join(t.TempDir(), "three")
+	source := fillDir(t, func(n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) })
+	must.OK(t, errOf(hub.Restore(ctx, source, three, hub.RestoreConfig{Hubs: []string{"h0", "h1", "h2"}, Logger: testcluster.Quiet()})))
+
+	hosts, dir := hostThree(t, three), filepath.Join(three, "h0")
+	join(ctx, t, distgear.Config{Dir: source, Hub: hosts[1].HubURL()})
+	join(ctx, t, distgear.Config{Dir: dir, Hub: hosts[1].HubURL()})
+	must.OK(t, hosts[0].Leave(ctx))
+	join(ctx, t, distgear.Config{Dir: dir, Hub: hosts[1].HubURL()})
+
+	other := join(ctx, t, distgear.Config{Dir: distgear.InMemory, Serve: "127.0.0.1:0"}).HubURL()
+	must.Fail(t, errOf(tryJoin(ctx, t, distgear.Config{Dir: dir, Hub: other})), distgear.ErrInvalid, "open durable runs", "--one-of-three")
 }
 
 func TestDir_WithDataOneLevelDownIsRefused(t *testing.T) {
