@@ -37,10 +37,11 @@ type adoptionState struct {
 	drawn     []string           // the keys of the values that were claimed since the last other call
 	lastSleep *journal.SleepCall // the claimed sleep that may prove to be paired wrongly; see checkSleepPair
 
-	trail         journal.Trail // of the handler's goroutine so far: see noteCall
-	inPlan        bool          // that goroutine is in Run.Do, which may or may not call input functions
-	isTrailStored bool          // the journal has a trail with all kept calls
-	isUnordered   bool          // the handler has made recorded work or waits in another order, as over a map
+	trail         journal.Trail            // of the handler's goroutine so far: see noteCall
+	others        map[string]journal.Trail // of the other goroutines
+	places        journal.Places           // of their values and sleeps
+	inPlan        map[string]bool          // the goroutines in Run.Do, which may or may not call input functions
+	isTrailStored bool                     // the journal has a trail with all kept calls
 }
 
 // noteClaim notes that the handler has made a recorded call again.
@@ -51,7 +52,6 @@ func (p *replay) noteClaim(c *journal.Call) {
 	switch {
 	case p.ds.past.IsOfChangedHandler(c):
 	case c.Kind != journal.ValueCall:
-		a.isUnordered = a.isUnordered || c.Kind != journal.SleptCall && !c.IsOpenWait() && c.Begin < a.furthest
 		a.furthest, a.drawn = max(a.furthest, c.Begin), a.drawn[:0]
 	case !slices.Contains(a.drawn, c.Key):
 		a.drawn = append(a.drawn, c.Key)
@@ -84,24 +84,52 @@ const (
 	trailRace   = "race"
 )
 
-// noteCall adds a call to the trail, and stops the handler if that differs from the trail of an adoption. It reports
-// whether the call was added.
+// noteCall adds a call to the trail of its goroutine, and stops the handler if the handler's own trail differs from that of
+// an adoption. It reports whether the call was added.
 func (p *replay) noteCall(call string) bool {
-	ds, a := p.ds, &p.adoption
-	if a.handler == "" || a.inPlan || goroutineID() != a.handler {
+	a := &p.adoption
+	if a.handler == "" {
 		return false
 	}
 
-	a.trail.Add(call)
-	switch recorded := ds.past.Trail; {
-	case a.trail.Calls != recorded.Calls, a.trail == recorded, p.lenient, ds.stopErr != nil, ds.onlyEnds():
+	switch goroutine := goroutineID(); {
+	case a.inPlan[goroutine]:
+		return false
+	case goroutine == a.handler:
+		if a.trail.Add(call); a.trail.Calls == p.ds.past.Trail.Calls && a.trail != p.ds.past.Trail {
+			p.stopForMovedCall()
+		}
+	default:
+		trail := a.others[goroutine]
+		trail.Add(call)
+		a.others[goroutine] = trail
+		a.places.Add(trail, call != trailWork && call != trailSignal && call != trailRace)
+	}
+	return true
+}
+
+// checkPlaceInGoroutine stops the handler if a goroutine gets a kept value or sleep where no goroutine of the adopted
+// handler had one.
+func (p *replay) checkPlaceInGoroutine(c *journal.Call) {
+	a := &p.adoption
+	if a.handler == "" || !c.Kept || !c.IsLoose() || c.Kind == journal.SignalCall {
+		return
+	}
+	if goroutine := goroutineID(); goroutine != a.handler && !a.inPlan[goroutine] && p.ds.past.Places.Lacks(a.others[goroutine]) {
+		p.stopForMovedCall()
+	}
+}
+
+// stopForMovedCall has the handler called again or, if that cannot help, parks the run.
+func (p *replay) stopForMovedCall() {
+	switch ds := p.ds; {
+	case p.lenient, ds.stopErr != nil, ds.onlyEnds():
 	case p.isAdopted() && ds.past.WasParkedForChange():
 		p.loosen()
 	case !p.surveyAgain(nil):
 		text := fmt.Sprintf("the handler has another shape than the journal of run %s says: a call has moved since the run was adopted: %s", ds.run.id, remedies)
 		_ = ds.parkForOtherVersion(journal.WithDoubt(text, "the handler may get a time, random numbers, a sleep or a signal from another place"))
 	}
-	return true
 }
 
 // enterPlan notes a call of Run.Do, and returns the function for its end, which locks the run.
@@ -110,18 +138,19 @@ func (p *replay) enterPlan() (leave func()) {
 		return func() {}
 	}
 
-	p.adoption.inPlan = true
+	goroutine := goroutineID()
+	p.adoption.inPlan[goroutine] = true
 	return func() {
 		p.ds.run.mu.Lock()
 		defer p.ds.run.mu.Unlock()
-		p.adoption.inPlan = false
+		delete(p.adoption.inPlan, goroutine)
 	}
 }
 
 // journalTrail adds the trail of an adopted handler to the next entry, once the journal is exact again.
 func (p *replay) journalTrail() {
-	if a := &p.adoption; p.lenient && p.isAdopted() && p.ds.markedExact && !a.isTrailStored && !a.isUnordered {
-		p.ds.unit.Add(a.trail.Record())
+	if a := &p.adoption; p.lenient && p.isAdopted() && p.ds.markedExact && !a.isTrailStored {
+		p.ds.unit.Add(a.trail.Record(a.places))
 		a.isTrailStored = true
 	}
 }
@@ -208,8 +237,8 @@ func (p *replay) resumeAdoption() {
 		ds.run.mu.Unlock()
 	}
 
-	if ds.Adopt || ds.past.Trail.Calls > 0 {
-		p.adoption.handler = goroutineID()
+	if a := &p.adoption; ds.Adopt || ds.past.Trail.Calls > 0 || ds.past.Places.Longest > 0 {
+		a.handler, a.others, a.inPlan = goroutineID(), map[string]journal.Trail{}, map[string]bool{}
 	}
 }
 

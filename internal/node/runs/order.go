@@ -1,8 +1,10 @@
 package runs
 
 import (
+	"cmp"
 	"fmt"
 	"hash/maphash"
+	"math"
 	"slices"
 	"sort"
 
@@ -24,7 +26,9 @@ import (
 //
 // In a loop, only the call that shows the key may claim a record before the call that precedes it in the journal. Any
 // other is a step that several turns share, and the record is that of another turn. The call with which a pass leaves the
-// recorded order shows a key, and the survey remembers its actions. See claimsOutOfTurn.
+// recorded order shows a key, and the survey remembers its actions. A shared step may have the same actions, so the run
+// does nothing new before each record that was claimed out of sequence is known to begin a turn. Among goroutines, the
+// journal does not show which call precedes another, so each goroutine's own last call counts. See claimsOutOfTurn.
 
 // orderState is the part of a replay that decides which calls may leave the recorded order.
 type orderState struct {
@@ -32,8 +36,10 @@ type orderState struct {
 	displaced map[string]bool // the keys of signals that were taken out of their order
 	claimed   int             // replay.ordered[:claimed] are claimed
 
-	furthest, before journal.Position // where the latest claimed call with a place began; the same before the last claim
-	isOutOfTurn      bool             // a call has got the record of another turn
+	furthest, before journal.Position    // where the latest claimed call with a place began; the same before the last claim
+	isOutOfTurn      bool                // a call has got the record of another turn
+	skippedTo        []*journal.Call     // claimed out of sequence, with the actions of a key
+	lastCalls        map[string]lastCall // by caller
 
 	hasEqualCalls bool              // two goroutines have made equal calls
 	askers        map[uint64]string // the first goroutine that has made a call, by the hash of its identity
@@ -42,6 +48,48 @@ type orderState struct {
 	// These are kept once a result of goroutines was returned out of its order.
 	lastResults map[string]journal.Position // by goroutine
 	staleTakers map[string]string           // by the identity of a plan: the goroutine that took a record from before its last result
+}
+
+// lastCall describes the latest plan, raise or wait for a signal of a goroutine.
+type lastCall struct {
+	begin, end journal.Position // math.MaxInt if it has none in the journal
+	hasKey     bool             // this call or an earlier one has shown a key
+}
+
+// caller returns the key of the calling goroutine in orderState.lastCalls. Calls that never overlap count as those of one.
+func (p *replay) caller() string {
+	if p.concurrent == 0 {
+		return ""
+	}
+	return goroutineID()
+}
+
+// noteLastCall notes that the calling goroutine has claimed c, or makes a new call if c is nil.
+func (p *replay) noteLastCall(c *journal.Call) {
+	if p.lenient || !p.running && p.missing == 0 {
+		return
+	}
+	if p.order.lastCalls == nil {
+		p.order.lastCalls = map[string]lastCall{}
+	}
+
+	caller := p.caller()
+	last := p.order.lastCalls[caller]
+	last.begin, last.end = math.MaxInt, math.MaxInt
+	if c != nil {
+		last.begin, last.end, last.hasKey = c.Begin, cmp.Or(c.End, math.MaxInt), last.hasKey || c.IsWork() && p.ds.Survey.ShowsKey(c)
+	}
+	if c != nil && c.IsLoose() { // its place says nothing
+		last.end = 0
+	}
+	p.order.lastCalls[caller] = last
+}
+
+// noteSuccessor tells the survey that a plan or a raise follows the last call of its goroutine. c is its record, or nil.
+func (p *replay) noteSuccessor(b *blockedCall, c *journal.Call) {
+	if p.running {
+		p.ds.Survey.NoteSuccessor(p.order.lastCalls[p.caller()].begin, b.identity(), c)
+	}
 }
 
 // noteResult notes that the calling goroutine gets a recorded result.
@@ -60,8 +108,13 @@ func (p *replay) checkEqualPlans(b *blockedCall, m *journal.CurrentPlan, x *jour
 	if p.lenient || p.ds.onlyEnds() || x != nil && x.IsLoose() {
 		return nil
 	}
-	if x == nil && p.running && p.isInOrderUpTo(p.order.furthest) {
+	if x == nil && p.running && p.concurrent == 0 && p.isInOrderUpTo(p.order.furthest) {
 		p.ds.Survey.NoteKey(m.Plan.Actions())
+	}
+	if x == nil {
+		p.noteSuccessor(b, nil)
+	} else {
+		p.noteSuccessor(b, &x.Call)
 	}
 
 	if x != nil && p.claimsOutOfTurn(&x.Call) || p.isTakenFromOtherTurn(m, x) || p.isTakenFromOtherGoroutine(b, x) {
@@ -79,20 +132,75 @@ func (p *replay) isInOrderUpTo(at journal.Position) bool {
 // claimsOutOfTurn reports whether a plan or a raise must not use the record that it has just claimed, because that is of
 // another turn. Records with equal results may change places as long as the run does nothing new.
 func (p *replay) claimsOutOfTurn(c *journal.Call) bool {
-	i := sort.Search(len(p.ordered), func(i int) bool { return p.ordered[i].Begin >= c.Begin }) - 1
-	for i >= 0 && p.ordered[i].IsOpenWait() {
-		i--
-	}
-
+	survey := p.ds.Survey
 	switch {
-	case p.lenient, p.concurrent > 0, p.ds.onlyEnds(), c.IsLoose(), i < 0, p.ordered[i].Claimed, p.ds.Survey.ShowsKey(c):
+	case p.lenient, p.ds.onlyEnds(), c.IsLoose(), !p.isOutOfSequence(c):
 		return false
-	case p.running && p.isInOrderUpTo(p.order.before):
-		p.ds.Survey.NoteKey(c.Actions())
+	case p.running && p.concurrent == 0 && p.isInOrderUpTo(p.order.before):
+		survey.NoteKey(c.Actions())
+		survey.NoteTurn(c.Begin)
 		return false
+	case survey.ShowsKey(c):
+		p.order.skippedTo = append(p.order.skippedTo, c)
+		return !p.running && !survey.BeginsTurn(c)
 	}
 	p.order.isOutOfTurn = true
 	return !p.running || p.ds.past.HasOtherResult(c)
+}
+
+// isOutOfSequence reports whether the handler has not come to c from the call that has led to it in the journal.
+func (p *replay) isOutOfSequence(c *journal.Call) bool {
+	survey := p.ds.Survey
+	earlier := p.ordered[:sort.Search(len(p.ordered), func(i int) bool { return p.ordered[i].Begin >= c.Begin })]
+	skipsLatest := func(counts func(*journal.Call) bool) bool {
+		for _, other := range slices.Backward(earlier) {
+			if counts(other) {
+				return !other.Claimed
+			}
+		}
+		return false
+	}
+
+	if p.concurrent == 0 {
+		return skipsLatest(func(other *journal.Call) bool { return !other.IsOpenWait() })
+	}
+	if p.running && !p.order.reordered {
+		return false
+	}
+
+	last, isKnown := p.order.lastCalls[goroutineID()]
+	switch {
+	case c.Begin < last.end:
+		return true
+	case last.hasKey, p.running && (isKnown && !p.ds.run.hasBranches || !p.ds.past.HasOtherResult(c)):
+		return false
+	}
+
+	// The turn may have shown its key in another goroutine, such as a branch of Run.First.
+	return skipsLatest(func(other *journal.Call) bool {
+		return other.IsWork() && other.End != 0 && other.End < c.Begin && survey.ShowsKey(other)
+	})
+}
+
+// noteKeys notes the actions of the blocked calls that have overtaken a recorded call with the same actions. Goroutines
+// arrive in any order, so among them only a stall shows that.
+func (p *replay) noteKeys(blocked []*blockedCall) {
+	for _, b := range blocked {
+		actions, at := b.what, journal.Position(math.MaxInt)
+		switch {
+		case b.kind != journal.PlanCall && b.kind != journal.RaisedCall:
+			continue
+		case b.record != nil:
+			actions, at = b.record.Actions(), b.record.Begin
+		case b.plan != nil:
+			actions = b.plan.Actions()
+		}
+
+		isOvertaken := func(c *journal.Call) bool { return !c.Claimed && c.IsWork() && c.Begin < at && c.Actions() == actions }
+		if !p.ds.Survey.IsKey(actions) && slices.ContainsFunc(p.ordered[p.order.claimed:], isOvertaken) {
+			p.ds.Survey.NoteKey(actions)
+		}
+	}
 }
 
 // stopForEqualCalls has the handler called again or, if that cannot help, parks the run.

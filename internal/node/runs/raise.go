@@ -127,6 +127,7 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 		replay.noteAsker(seeker)
 	}
 	if call := ds.claimEqualRaise(x); call != nil {
+		replay.noteSuccessor(seeker, &call.Call)
 		if replay.claimsOutOfTurn(&call.Call) {
 			if err := replay.stopForEqualCalls(seeker); err != nil {
 				return nil, err
@@ -136,6 +137,7 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 		return call, ds.stopErr
 	}
 
+	replay.noteSuccessor(seeker, nil)
 	quiet := 0
 	if replay.running {
 		quiet = seekRounds

@@ -189,6 +189,9 @@ func (p *replay) seek(b *blockedCall) *journal.Call {
 		}
 	}
 
+	if b.kind == journal.SignalCall {
+		p.noteLastCall(b.record)
+	}
 	if b.record == nil {
 		p.checkSleepPair(b)
 		p.ds.checkSentinels()
@@ -196,6 +199,7 @@ func (p *replay) seek(b *blockedCall) *journal.Call {
 		p.adoption.hasNewWait = p.adoption.hasNewWait || b.kind == journal.SignalCall
 		return nil
 	}
+	p.checkPlaceInGoroutine(b.record)
 	p.claim(b.record)
 	if p.awaitTurn(b); b.verdict == recalled {
 		p.returning, b.verdict = false, undecided
@@ -223,7 +227,7 @@ func (p *replay) firstUnclaimed(b *blockedCall) (first *journal.Call) {
 
 // awaitResult blocks a plan or a raise that has claimed c until it may go on.
 func (p *replay) awaitResult(c *journal.Call) {
-	if p.running {
+	if p.noteLastCall(c); p.running {
 		p.awaitTurn(&blockedCall{kind: c.Kind, record: c})
 	} else {
 		p.moveCursor(cmp.Or(c.End, math.MaxInt))
@@ -262,6 +266,7 @@ func (p *replay) awaitOver(b *blockedCall) verdict {
 		return b.verdict
 	}
 	p.cursor = math.MaxInt
+	p.noteLastCall(nil)
 	p.ds.checkSentinels()
 	return over
 }

@@ -107,6 +107,9 @@ func (p *replay) handleStall() {
 	if !short {
 		return
 	}
+	if p.concurrent > 0 {
+		p.noteKeys(blocked)
+	}
 	if p.reorder(blocked) {
 		p.stall.hasStalled = true
 		return
@@ -138,16 +141,19 @@ func (p *replay) handleStall() {
 
 // dependsOnOrder reports whether the missing calls could get wrong records, or none, once the replay is over.
 func (p *replay) dependsOnOrder(missing []*journal.Call) bool {
-	past := p.ds.past
+	past, survey := p.ds.past, p.ds.Survey
 	isInRace := func(c *journal.Call) bool { return c.Rival != "" } // only the replay keeps a wait with its race
-	isShared := func(c *journal.Call) bool { return c.IsWork() && !p.ds.Survey.ShowsKey(c) && past.IsSharedByTurns(c) }
+	isShared := func(c *journal.Call) bool { return c.IsWork() && !survey.ShowsKey(c) && past.IsSharedByTurns(c) }
 	if p.order.isOutOfTurn || slices.ContainsFunc(missing, isInRace) || journal.HaveEqualWork(missing) {
 		return true
 	}
-	if p.concurrent > 0 {
-		return past.MayHaveSwapped(missing)
+	if p.concurrent > 0 && past.MayHaveSwapped(missing) || p.concurrent == 0 && slices.ContainsFunc(missing, isShared) {
+		return true
 	}
-	return slices.ContainsFunc(missing, isShared)
+
+	// A call that has the same predecessor in each pass may belong to that one's turn, and then never gets a proof.
+	isUnproven := func(c *journal.Call) bool { return c.IsWork() && survey.ShowsKey(c) && !survey.BeginsTurn(c) }
+	return slices.ContainsFunc(p.order.skippedTo, isUnproven) || survey.IsInFirstHalf() && slices.ContainsFunc(missing, isUnproven)
 }
 
 // endWithout ends the replay although some calls are missing. The handler may still make them. It may also return

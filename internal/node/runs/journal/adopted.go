@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,7 +24,7 @@ const (
 	droppedValue = "dropped call"
 	// keptValue holds the same for a call that is Kept.
 	keptValue = "kept call"
-	// trailValue holds a Trail. It replaces an earlier one.
+	// trailValue holds a Trail and Places. It replaces an earlier one.
 	trailValue = "trail of calls"
 )
 
@@ -132,14 +133,39 @@ func (t *Trail) Add(call string) {
 	t.Calls, t.Sum = t.Calls+1, binary.BigEndian.Uint64(sum[:])
 }
 
-// Record returns the record that sets History.Trail.
-func (t *Trail) Record() *Record {
-	return &Record{Kind: Value, Name: trailValue, Input: binary.AppendUvarint(binary.AppendUvarint(nil, t.Calls), t.Sum)}
+// Places are the trails with which the other goroutines of an adopted handler have come to their values and sleeps. They
+// form a set, because a goroutine has no name that lasts.
+type Places struct {
+	Longest uint64 // the most calls of one goroutine
+	sums    map[uint64]bool
+}
+
+// Add notes the trail of a goroutine. isPlace says that its last call is a value or a sleep.
+func (p *Places) Add(t Trail, isPlace bool) {
+	if p.Longest = max(p.Longest, t.Calls); !isPlace {
+		return
+	}
+	if p.sums == nil {
+		p.sums = map[uint64]bool{}
+	}
+	p.sums[t.Sum] = true
+}
+
+// Lacks reports whether no goroutine has had a trail. A longer one is not judged: a worker may get more jobs than before.
+func (p *Places) Lacks(t Trail) bool { return t.Calls <= p.Longest && !p.sums[t.Sum] }
+
+// Record returns the record that sets History.Trail and History.Places.
+func (t *Trail) Record(places Places) *Record {
+	var v []byte
+	for _, n := range slices.AppendSeq([]uint64{t.Calls, t.Sum, places.Longest, uint64(len(places.sums))}, maps.Keys(places.sums)) {
+		v = binary.AppendUvarint(v, n)
+	}
+	return &Record{Kind: Value, Name: trailValue, Input: v}
 }
 
 // forgetKept handles a record after which the handler may take another path.
 func (h *History) forgetKept() {
-	h.Trail = Trail{}
+	h.Trail, h.Places = Trail{}, Places{}
 	for _, c := range h.Calls {
 		c.Kept = false
 	}
@@ -151,6 +177,10 @@ func (h *History) addAdopted(name string, v []byte) bool {
 	if name == trailValue {
 		r := binenc.NewReader(v)
 		h.Trail = Trail{Calls: r.Uvarint(), Sum: r.Uvarint()}
+		h.Places = Places{Longest: r.Uvarint()}
+		for range min(r.Uvarint(), uint64(len(v))) {
+			h.Places.Add(Trail{Sum: r.Uvarint()}, true)
+		}
 		return true
 	}
 	if name == droppedValue || name == keptValue {

@@ -20,6 +20,7 @@ type History struct {
 	Closed  *Report        // the run's outcome; nil: it has not ended
 	Ended   int64          // when the run ended, in ns since 1970
 	Trail   Trail          // of the latest adoption; zero: there is none
+	Places  Places         // likewise
 
 	values    map[string][][]byte
 	progress  latestProgress

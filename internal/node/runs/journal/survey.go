@@ -26,10 +26,13 @@ type Survey struct {
 	stalls map[uint64]bool   // the places at which passes were stopped
 	seed   maphash.Seed
 
-	keyActions map[string]bool // see NoteKey
+	keyActions map[string]bool        // see NoteKey
+	turns      map[Position]bool      // see NoteTurn
+	successors map[Position]successor // see NoteSuccessor
 
 	passes    int
 	fruitless int  // passes since one has made a further call
+	limit     int  // of fruitless
 	exhausted bool // the present pass is the last one
 }
 
@@ -67,7 +70,65 @@ func (s *Survey) NoteKey(actions string) {
 }
 
 // ShowsKey reports whether NoteKey was called for the actions of a plan or a raise. s may be nil.
-func (s *Survey) ShowsKey(c *Call) bool { return s != nil && s.keyActions[c.Actions()] }
+func (s *Survey) ShowsKey(c *Call) bool {
+	return s != nil && s.keyActions != nil && s.IsKey(c.Actions())
+}
+
+// IsKey reports whether NoteKey was called for some actions. s may be nil.
+func (s *Survey) IsKey(actions string) bool { return s != nil && s.keyActions[actions] }
+
+// successor is the first call that has followed a recorded one.
+type successor struct {
+	identity uint64
+	begin    Position // of its record; 0: it is new
+	varies   bool     // another call has followed too
+}
+
+// NoteSuccessor notes that a call with an identity has followed the call that began at a position, which is zero at the
+// start of a goroutine. c is its record, or nil. Where different calls follow, each begins a turn. s may be nil.
+func (s *Survey) NoteSuccessor(after Position, identity string, c *Call) {
+	if s == nil {
+		return
+	}
+	if s.successors == nil {
+		s.successors = map[Position]successor{}
+	}
+
+	now := successor{identity: s.hash(identity)}
+	if c != nil {
+		now.begin = c.Begin
+	}
+	first := cmp.Or(s.successors[after], now)
+	if first.varies = first.varies || first.identity != now.identity; first.varies {
+		s.NoteTurn(first.begin)
+		s.NoteTurn(now.begin)
+	}
+	s.successors[after] = first
+}
+
+func (s *Survey) hash(text string) uint64 {
+	if s.seed == (maphash.Seed{}) {
+		s.seed = maphash.MakeSeed()
+	}
+	return maphash.String(s.seed, text)
+}
+
+// NoteTurn notes that the plan or raise at a position begins a turn. s may be nil.
+func (s *Survey) NoteTurn(at Position) {
+	if s == nil || s.turns[at] {
+		return
+	}
+	if s.turns == nil {
+		s.turns = map[Position]bool{}
+	}
+	s.turns[at], s.fruitless = true, 0
+}
+
+// BeginsTurn reports whether NoteTurn was called for c. s may be nil.
+func (s *Survey) BeginsTurn(c *Call) bool { return s != nil && s.turns[c.Begin] }
+
+// IsInFirstHalf reports whether less than half of the passes that may show nothing new are over. s may be nil.
+func (s *Survey) IsInFirstHalf() bool { return s != nil && s.fruitless < s.limit/2 }
 
 // Actions names the actions of a plan, or the event of a raise.
 func (c *Call) Actions() string {
@@ -199,7 +260,7 @@ func (c *Call) contentAndResult() (content, result string) {
 // the pass is blocked.
 func (s *Survey) Repeat(calls []*Call, stall string) {
 	if s.passes == 0 {
-		s.seen, s.stalls, s.seed = map[Position]bool{}, map[uint64]bool{}, maphash.MakeSeed()
+		s.seen, s.stalls = map[Position]bool{}, map[uint64]bool{}
 	}
 
 	s.passes++
@@ -209,12 +270,12 @@ func (s *Survey) Repeat(calls []*Call, stall string) {
 			s.seen[c.Begin], s.fruitless = true, 0
 		}
 	}
-	s.stalls[maphash.String(s.seed, stall)] = true
+	s.stalls[s.hash(stall)] = true
 
 	// Calls that never repeat have random inputs, and are not the keys of a map.
-	limit := minPasses
+	s.limit = minPasses
 	if len(s.stalls) > 1 && len(s.stalls) < s.passes {
-		limit += passesPerKey * len(s.stalls)
+		s.limit += passesPerKey * len(s.stalls)
 	}
-	s.exhausted, s.Again = s.fruitless >= limit || s.passes >= maxPasses, true
+	s.exhausted, s.Again = s.fruitless >= s.limit || s.passes >= maxPasses, true
 }
