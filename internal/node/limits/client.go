@@ -57,6 +57,7 @@ type Client struct {
 	mu          sync.Mutex
 	left        bool
 	declared    map[string]taskqueue.Gate
+	admission   nodeapi.Admission
 	lastRequest uint64
 	waits       map[uint64]*Wait            // by request; those that have no leave yet
 	permits     map[*runner.Context]*Permit // by the context of their attempt
@@ -113,16 +114,24 @@ func (c *Client) declare(kind string, limits taskqueue.Gate) {
 	}
 }
 
+func (c *Client) sendDeclarations() {
+	for kind := range c.declared {
+		c.sendDeclaration(kind)
+	}
+}
+
 func (c *Client) sendDeclaration(kind string) {
+	if !c.admission.Check(c.node, &c.mu, c.sendDeclarations) {
+		return
+	}
+
 	list := taskqueue.AppendKindGate(nil, taskqueue.KindGate{Kind: kind, Gate: c.declared[kind]})
 	c.exec.Send(proto.Op{Verb: proto.VerbTaskOperate, A: proto.LimitsDeclare, Val: list})
 }
 
 // handleOpened sends the declarations and the waits to a new session. It is called with mu held.
 func (c *Client) handleOpened() {
-	for kind := range c.declared {
-		c.sendDeclaration(kind)
-	}
+	c.sendDeclarations()
 	for _, request := range slices.Sorted(maps.Keys(c.waits)) {
 		c.waits[request].send()
 	}

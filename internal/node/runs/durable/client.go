@@ -154,6 +154,7 @@ type Client struct {
 	passed       passedRuns
 	retriedKinds []string // kinds at the last retryParked
 	keyLabels    []string // of the last offer
+	admission    nodeapi.Admission
 
 	callbacks     callbackQueue
 	cache         valueCache

@@ -67,9 +67,16 @@ func (c *Client) sendOffer() {
 		o = taskqueue.Offer{Kinds: []string{ExecutorName}}
 	}
 	c.keyLabels, o.Labels = c.node.Keys.Labels(), c.node.WithKeyLabels(o.Labels)
-	if len(o.Kinds) > 0 {
-		c.exec.Send(proto.Op{Verb: proto.VerbWorkerOffer, B: uint64(c.limitsSize), Key: c.retentions, Val: taskqueue.AppendOffer(nil, &o)})
+	if len(o.Kinds) == 0 {
+		return
 	}
+
+	op := proto.Op{Verb: proto.VerbWorkerOffer, B: uint64(c.limitsSize), Key: c.retentions}
+	if !c.admission.Check(c.node, &c.mu, c.sendOffer) {
+		o.Kinds, op.B, op.Key = []string{ExecutorName}, 0, nil
+	}
+	op.Val = taskqueue.AppendOffer(nil, &o)
+	c.exec.Send(op)
 }
 
 // ReportStart notifies the ledger that this node has called the handler of the run with a number.

@@ -232,3 +232,27 @@ func TestName_IsAnnouncedWhenTheHubRespondsAgain(t *testing.T) {
 		must.Fail(t, shop.Err(), distgear.ErrLeft)
 	})
 }
+
+func TestName_AStrangerSetsNoRetention(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		stranger := escalate[mail]()
+		stranger.Retain = time.Second
+
+		hub := network.StartHub("hub", time.Second)
+		shop := network.JoinHub(hub, "shop", stranger)
+		time.Sleep(time.Second)
+		network.Cut("shop")
+		time.Sleep(30 * time.Second)
+
+		network.JoinHub(hub, "ops", escalate[alarm](), notify[alarm]())
+		time.Sleep(time.Second)
+		network.Heal("shop")
+		time.Sleep(time.Minute)
+		must.Fail(t, shop.Err(), distgear.ErrLeft)
+
+		must.Result(t, must.Raise(t, hub, escalate[alarm](), alarm{}, distgear.ID("fire")))
+		time.Sleep(2 * time.Minute)
+		_, err := escalate[alarm]().Raise(t.Context(), hub, alarm{Text: "other"}, distgear.ID("fire"))
+		must.Fail(t, err, distgear.ErrConflict)
+	})
+}
