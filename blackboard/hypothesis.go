@@ -119,7 +119,18 @@ func encodeHypothesis[T any](h *Hypothesis[T], earlier json.RawMessage) (*rawHyp
 	if faults := faultsOf(&raw); len(faults) > 0 {
 		return nil, invalidf("a hypothesis at level %q: %s", h.Level, strings.Join(faults, "; "))
 	}
-	return &raw, nil
+	return markOmitted[T](&raw), nil
+}
+
+// markOmitted returns h with the marks by which another version of the program tells an added field of the value from
+// a renamed one. If there is no room for them, that version refuses both.
+func markOmitted[T any](h *rawHypothesis) *rawHypothesis {
+	marked := *h
+	marked.Value = codec.For[T]().MarkOmitted(h.Value)
+	if len(marked.Value) > len(h.Value) && encodedSize(&marked) > maxHypothesisBytes {
+		return h
+	}
+	return &marked
 }
 
 func faultsOf(h *rawHypothesis) (faults []string) {
@@ -223,7 +234,7 @@ func (l Level[T]) Change(tx *Tx, h Hypothesis[T]) {
 
 	h.Level, h.Source = old.Level, old.Source
 	raw, err := encodeHypothesis(&h, old.Value)
-	if tx.fail(err) == nil && !sameJSON(old, raw) {
+	if tx.fail(err) == nil && !sameJSON(markOmitted[T](old), raw) {
 		tx.put(Changed, raw)
 	}
 }

@@ -61,3 +61,40 @@ func TestLevel_ChangeKeepsUnknownFields(t *testing.T) {
 		t.Errorf("%d events of a change, want 1", len(changes))
 	}
 }
+
+func TestLevel_TellsAddedFromRenamed(t *testing.T) {
+	type first struct {
+		Note string `json:",omitempty"`
+	}
+	type added struct {
+		Note string    `json:",omitempty"`
+		Due  time.Time `json:",omitzero"`
+		Text string
+	}
+	type renamed struct {
+		Tags []string `json:",omitempty"`
+	}
+	b := alone(t)
+	id := post(t, b, Level[added]("item"), Hypothesis[added]{Value: added{Text: "a"}})[0]
+
+	wantMisfit := func(get func(*Tx) error) {
+		t.Helper()
+		if err := b.Update(t.Context(), get); !errors.Is(err, distgear.ErrInvalid) {
+			t.Errorf("a renamed field: %v", err)
+		}
+	}
+	wantMisfit(func(tx *Tx) error { _, _, err := Level[renamed]("item").Get(tx, id); return err })
+
+	find(t, b, Level[first]("item"))
+	update(t, b, func(tx *Tx) { Level[first]("item").Change(tx, Hypothesis[first]{ID: id, Value: first{"b"}}) })
+	if found := find(t, b, Level[added]("item")); len(found) != 1 || found[0].Value != (added{Note: "b", Text: "a"}) {
+		t.Errorf("%+v", found)
+	}
+
+	// The mark of an empty field does not outlast a write under its other name.
+	id = post(t, b, Level[first]("other"), Hypothesis[first]{})[0]
+	update(t, b, func(tx *Tx) {
+		Level[renamed]("other").Change(tx, Hypothesis[renamed]{ID: id, Value: renamed{[]string{"a"}}})
+	})
+	wantMisfit(func(tx *Tx) error { _, _, err := Level[first]("other").Get(tx, id); return err })
+}

@@ -23,8 +23,9 @@ import (
 // its replacement for zero. A replacement is a field that the value lacks, in the same struct or with the same name in
 // another. All elements of a slice or map count as one struct: a field that any of them has is not missing.
 //
-// A field with omitempty or omitzero is missing from many values that fit. An entry marks the fields that its writer has
-// omitted (see pathmark.go), so the others count. In any other value, such a field counts if it could hold the value.
+// A field with omitempty or omitzero is missing from many values that fit. A value whose readers keep what they lack
+// marks the fields that its writer has omitted (see pathmark.go and nullmark.go), so the others count. In any other value,
+// such a field counts if it could hold the value.
 //
 // The extra fields of a caller's unchecked JSON are normal, so its first reader refuses only those that have a likely
 // replacement: one with a similar name, or one that could hold the value and is not optional. A pointer is optional too.
@@ -74,7 +75,7 @@ func (o Of[T]) Read(data []byte) (T, *Change) {
 //go:noinline
 func readHeap[T any](data []byte, ti *typeInfo) (v T, change *Change) {
 	p := ti.at(unsafe.Pointer(&v))
-	if change = ti.change(data, p, ti.decodeDeep(data, p)); change.DecodeError() != nil {
+	if change = ti.change(data, p, ti.decodeDeep(data, p), false); change.DecodeError() != nil {
 		var zero T
 		return zero, change
 	}
@@ -105,7 +106,7 @@ func ReadAny(data []byte, v any) (*Change, error) {
 
 	p.Elem().SetZero()
 	v = ti.at(p.UnsafePointer())
-	change := ti.change(data, v, ti.decodeDeep(data, v))
+	change := ti.change(data, v, ti.decodeDeep(data, v), false)
 	if change.DecodeError() != nil {
 		p.Elem().SetZero()
 	}
@@ -134,7 +135,8 @@ func (ti *typeInfo) knowsAll(data []byte) bool {
 }
 
 // change compares a payload that is not empty with the type. It was decoded into the target of p, with the error err.
-func (ti *typeInfo) change(data []byte, p any, err error) *Change {
+// isInline says that it was stored within other JSON.
+func (ti *typeInfo) change(data []byte, p any, err error, isInline bool) *Change {
 	if err != nil {
 		return &Change{Err: err, OtherKind: data[0] != TagJSON || !isContainerOf(data[1:], ti.typ), typ: ti.typ, cause: shortCause(err)}
 	}
@@ -142,7 +144,8 @@ func (ti *typeInfo) change(data []byte, p any, err error) *Change {
 		return nil
 	}
 
-	c := comparison{isCallers: IsCallers(data), isEntry: ti.isEntry}
+	c := comparison{isCallers: IsCallers(data), isInline: isInline}
+	c.isEntry = ti.isEntry || ti.marksOmitted && !c.isCallers && !isInline
 	if c.isEntry || HasFitted(data) {
 		c.marks = pathMarksOf(data)
 	}
@@ -208,7 +211,8 @@ type comparison struct {
 	byPath map[string]*place
 
 	isCallers bool            // a person's decimals are meant to be rounded, and JSON decides between two spellings
-	isEntry   bool            // see ForEntries
+	isEntry   bool            // its writer has marked the omitted fields; see pathmark.go
+	isInline  bool            // the same with nullmark.go
 	marks     pathMarks       // what the writer of an entry has omitted, or what the check of a caller's JSON has ignored
 	derived   map[string]bool // paths that do not count as unknown
 
@@ -328,7 +332,7 @@ func (c *comparison) lostFields() (lost []lostField) {
 				if f.place != p && !isMoved {
 					continue
 				}
-				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry
+				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry || c.isInline && f.takesNull
 				isMisspelt := c.isCallers && !isMoved && userjson.Resembles(name, f.Name)
 
 				// A caller and the releases up to 0.5.0 write no setMark, so a zero may be a set pointer that was renamed.

@@ -349,3 +349,55 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+type Rest struct{ fields codec.UnknownFields } //nolint:unused // the codec sets it
+
+func TestUnknown_TellsAddedFromRenamedInAnyCarrier(t *testing.T) {
+	type first struct {
+		Rest
+
+		Note string `json:",omitempty"`
+	}
+	type added struct {
+		Rest
+
+		Note string `json:",omitempty"`
+		Text string
+	}
+	type renamed struct {
+		Rest
+
+		Tags []string `json:",omitempty"`
+	}
+	data, err := codec.Append(nil, added{Text: "a"})
+	must.OK(t, err)
+
+	must.OK(t, codec.Decode(data, new(first)))
+	must.Fail(t, codec.Decode(data, new(renamed)), codec.ErrMisfit, "Tags instead")
+	must.OK(t, codec.Decode(codec.AsCallers([]byte(`j{"Text":"a"}`)), new(first)))
+}
+
+// The program that has the former name would find it zero, and take the new name for an added field.
+func TestRenamedField_IsNotKeptAsZeroBesideItsReplacement(t *testing.T) {
+	type before struct{ Amount int }
+	type carrying struct {
+		Rest
+
+		Cents int
+	}
+	stored := []byte(`j{"Amount":0}`)
+
+	kept, err := codec.ForEntries[inCents]().Keep([]byte(`{"Cents":5}`), stored[1:])
+	must.OK(t, err)
+
+	var v carrying
+	must.OK(t, codec.Decode(stored, &v))
+	v.Cents = 5
+	carried, err := codec.Append(nil, v)
+	must.OK(t, err)
+
+	for _, data := range [][]byte{append([]byte("j"), kept...), carried} {
+		_, c := codec.ForEntries[before]().Read(data)
+		must.Fail(t, c.RefusalIfKept(), codec.ErrMisfit, "Amount instead")
+	}
+}

@@ -63,6 +63,7 @@
 //   - consumed.go: the names that a struct reads with its own method
 //   - setmark.go: the mark of a field that is set and looks zero
 //   - pathmark.go: the marks of omitted fields, and of ignored names
+//   - nullmark.go: the mark of an omitted field within other JSON
 //   - keep.go, unknown.go: keeping the fields that another version of a program wrote
 //   - same.go, digest.go: whether two payloads have the same value
 //   - callers.go: JSON that was not written from a type of the program
@@ -105,8 +106,27 @@ func ForRoundTrip[T any]() Of[T] {
 // them. It marks the fields that it omits, so that a reader can tell an added field from a renamed one.
 func ForEntries[T any]() Of[T] {
 	o := ForRoundTrip[T]()
-	o.info.isEntry = true
+	o.info.isEntry, o.info.marksOmitted = true, true
 	return o
+}
+
+// ForKeys returns the codec for values that are compared by their bytes. It never marks omitted fields.
+func ForKeys[T any]() Of[T] {
+	ti := *For[T]().info
+	ti.marksOmitted = false
+	return Of[T]{&ti}
+}
+
+// TagOf returns the first byte of the payloads of a type, unless they are empty.
+func TagOf(t reflect.Type) byte {
+	switch typeInfoOf(t).op {
+	case opString, opBytes:
+		return TagRaw
+	case opBinary:
+		return TagBinary
+	default:
+		return TagJSON
+	}
 }
 
 // HasFields reports whether another version of T may have fields that T lacks.

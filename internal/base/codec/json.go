@@ -49,7 +49,7 @@ func (ti *typeInfo) marshal(p any) ([]byte, error) {
 func (o Of[T]) FromJSON(data []byte) (v T, change *Change) {
 	ti := o.lookup()
 	payload, p := append([]byte{TagJSON}, data...), ti.at(unsafe.Pointer(&v))
-	if change = ti.change(payload, p, ti.unmarshal(data, p)); change.DecodeError() != nil {
+	if change = ti.change(payload, p, ti.unmarshal(data, p), true); change.DecodeError() != nil {
 		var zero T
 		return zero, change
 	}

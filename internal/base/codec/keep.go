@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/distgear/distgear/internal/base/userjson"
 )
 
 // Keep returns the JSON of a value that replaces an earlier one, with the members of the earlier JSON that T lacks.
@@ -49,10 +51,16 @@ func (s *shape) keepInStruct(next, earlier []jsonMember, path string) (_ []byte,
 		path += "."
 	}
 
+	// A zero that the type lacks may be the former name of a field that the earlier value lacks. If it stayed, a program
+	// with that name would read the zero, and take the new name for an added field.
+	mayBeRenamed := slices.ContainsFunc(s.fields, func(f shapeField) bool {
+		return lacksRequired(earlier, &f.Field) && indexOfName(next, f.Name) >= 0
+	})
+
 	for _, old := range earlier {
 		f := s.field(old.name)
 		if f == nil {
-			if indexOfName(next, old.name) < 0 && !s.drops(old.name) && s.formerField(old.name) == nil {
+			if indexOfName(next, old.name) < 0 && !s.drops(old.name) && s.formerField(old.name) == nil && (!mayBeRenamed || old.isSet()) {
 				next = append(next, old)
 			}
 			continue
@@ -159,6 +167,17 @@ type jsonMember struct {
 	name  string
 	key   []byte // all that is written before the value, with a setMark; empty in an array
 	value []byte
+}
+
+// isSet is cursor.isSet for a member of an object.
+func (m *jsonMember) isSet() bool {
+	at := cursor{b: m.key, i: len(m.key), isObject: true, nameTo: skipString(m.key, 0)}
+	return at.isSet(m.value)
+}
+
+// lacksRequired reports whether an object lacks a field that its writer could not have omitted.
+func lacksRequired(object []jsonMember, f *userjson.Field) bool {
+	return !f.MayOmit && !slices.ContainsFunc(object, func(m jsonMember) bool { return f.Matches(m.name) })
 }
 
 func membersOf(container []byte) (members []jsonMember) {

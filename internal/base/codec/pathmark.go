@@ -50,9 +50,9 @@ func (m pathMarks) has(path string) bool {
 	return m[string(emptyPath.add(path).appendMark(room[:0]))]
 }
 
-// markOmitted appends the marks of the fields that the JSON at payload[from:] lacks, if the type is that of entries.
+// markOmitted appends the marks of the fields that the JSON at payload[from:] lacks, if the type has such marks.
 func (ti *typeInfo) markOmitted(payload []byte, from int) []byte {
-	if !ti.isEntry || !ti.mayOmit {
+	if !ti.marksOmitted || !ti.mayOmit {
 		return payload
 	}
 

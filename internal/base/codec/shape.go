@@ -30,8 +30,9 @@ type shape struct {
 type shapeField struct {
 	userjson.Field
 
-	former []string
-	shape  *shape
+	former    []string
+	shape     *shape
+	takesNull bool // it may be omitted, and null has the same effect; see nullmark.go
 }
 
 // shapePlanner builds the shape of a type.
@@ -113,7 +114,7 @@ func (p *shapePlanner) planStruct(s *shape, t reflect.Type) {
 		s.byName[f.Name] = i
 		p.mayLookZero = p.mayLookZero || mayLookZero(f.Type)
 		p.mayOmit = p.mayOmit || f.MayOmit || t.Field(f.Index[0]).Anonymous // an embedded pointer may be nil
-		s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type)})
+		s.fields = append(s.fields, shapeField{Field: f, shape: p.plan(f.Type), takesNull: s.decoder == nil && takesNull(t, &f)})
 	}
 	p.readTags(s, t, t, nil)
 }

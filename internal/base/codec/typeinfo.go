@@ -48,6 +48,8 @@ type typeInfo struct {
 	roundTrip bool // see ForRoundTrip
 	isEntry   bool // see ForEntries
 
+	marksOmitted bool // the type is that of entries, or embeds UnknownFields: its readers keep what they lack
+
 	known     knownFields // nil unless the type is a struct that JSON writes by its fields, or points to one
 	unknownAt []int       // the index of its UnknownFields; nil if it has none
 

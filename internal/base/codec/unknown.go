@@ -36,6 +36,7 @@ func unknownIndex(t reflect.Type) []int {
 func (ti *typeInfo) planUnknown() {
 	if ti.known = knownFieldsOf(ti.typ, map[reflect.Type]knownFields{}); ti.known != nil {
 		ti.unknownAt = unknownIndex(pointerTo(ti.typ).Elem())
+		ti.marksOmitted = ti.unknownAt != nil
 	}
 }
 
@@ -123,13 +124,21 @@ func (k knownFields) member(name string) (f knownField, ok bool) {
 
 // unknownIn returns the unknown part of a JSON object.
 func (k knownFields) unknownIn(object []byte) UnknownFields {
+	members := membersOf(object)
+	mayBeRenamed := false // see keepInStruct
+	for _, f := range k {
+		mayBeRenamed = mayBeRenamed || lacksRequired(members, f.Field)
+	}
+
 	var unknown []jsonMember
-	for _, m := range membersOf(object) {
+	for _, m := range members {
 		if f, ok := k.member(m.name); ok {
 			if f.inner == nil {
 				continue
 			}
 			m.value = []byte(f.inner.unknownIn(m.value))
+		} else if mayBeRenamed && !m.isSet() {
+			continue
 		}
 		if m.key != nil && len(m.value) > 0 {
 			unknown = append(unknown, m)
