@@ -185,6 +185,10 @@ func Objects(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Obj
 						waitForOnce[o.Name] = o.Waiting
 						continue
 					}
+				case proto.KindWaitGroup.String():
+					if objects.IsKeyClaim(o.Name) {
+						continue
+					}
 				case proto.KindCounter.String():
 					if o.Param == onceCounter {
 						o.Kind, o.Param, o.Waiting = kindOnce, 0, waitForOnce[lockOfOnce(o.Name)]

@@ -34,6 +34,9 @@ func TestMutex_IdleIsForgotten(t *testing.T) {
 			for _, s := range collect(t, shared.Sessions(ctx, nodes[0])) {
 				all += s.Open
 			}
+			if !nodeapi.Of(n).Ledger.Alone() {
+				all -= 2 // the map, and the claim on the form of its keys
+			}
 			return all
 		}
 		kept := shared.NewMutex(n, "kept")

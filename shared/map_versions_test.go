@@ -291,3 +291,25 @@ func TestMap_RenamedFieldIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestMap_LocksAndEmptyMapsWithKeysOfAnotherKind(t *testing.T) {
+	type textSeatKey struct{ Show, Seat string }
+	ctx, next := t.Context(), versions(t)
+	first, later := next(distgear.Config{}), next(distgear.Config{})
+
+	_, number := shared.NewMap[int, string](first, "number").Key(1).Lock(ctx)
+	_, text := shared.NewMap[string, string](first, "text").Key("::1").Lock(ctx)
+	_, field := shared.NewMap[seatKey, string](first, "field").Key(seatKey{"a", 1}).Lock(ctx)
+	must(t, errors.Join(number, text, field))
+
+	is(t, "Store", shared.NewMap[string, string](later, "number").Store(ctx, "1", "bob"), shared.ErrMismatch)
+	wantMismatch(t, later, "field", textSeatKey{"a", "1"})
+	wantMismatch(t, later, "number", "1")
+	wantMismatch(t, later, "text", netip.IPv6Loopback())
+
+	// Numbers of all types have the same bytes.
+	wider := shared.NewMap[uint64, string](next(distgear.Config{}), "number")
+	if _, ok, err := wider.Key(1).TryLock(ctx); ok || err != nil {
+		t.Errorf("the lock that the first version holds: %t, %v", ok, err)
+	}
+}

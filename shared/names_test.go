@@ -90,10 +90,11 @@ func TestNames_ListsHaveThoseOfTheProgram(t *testing.T) {
 				t.Errorf("locks %q: %q, want %q", prefix, got, want)
 			}
 		}
+		isMap := func(o string) bool { return o == "schools map 0 0 0" } // in a cluster, the lock has checked the map's keys
 		for prefix, want := range map[string][]string{
 			"": {"schema once 0 1 0", "schools[mit] lock 0 0 0", long + " once 0 0 1"}, "sch": {"schema once 0 1 0", "schools[mit] lock 0 0 0"},
 		} {
-			if got := objects(prefix); !slices.Equal(got, want) {
+			if got := slices.DeleteFunc(objects(prefix), isMap); !slices.Equal(got, want) {
 				t.Errorf("objects %q: %q, want %q", prefix, got, want)
 			}
 		}

@@ -38,7 +38,7 @@ type MapCore struct {
 	alone   *aloneMap
 	cluster *clusterMap
 
-	form *keyForm // nil if keys have no fields, and in a process that is alone
+	form *keyForm // nil in a process that is alone
 }
 
 // A mapStore is where the entries of a map are: an aloneMap has them itself, and a clusterMap asks the hub.

@@ -1,12 +1,14 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync/atomic"
 
 	"github.com/distgear/distgear/internal/base/codec"
@@ -21,14 +23,16 @@ const (
 	sampledPlain = 4   // the same for keys without fields
 	sampledPages = 16  // a page may be empty although it is not the last
 
-	keyFormPrefix = "distgear:keys/" // and the name of the map
+	// The name of a claim is a prefix and the name of the map.
+	keyFormPrefix    = "distgear:key-form/"
+	fieldNamesPrefix = "distgear:keys/"
 )
 
 // A keyForm makes sure that a node writes the keys of a map as other programs do.
 //
-// The hub compares keys by their bytes, and those of a struct depend on the order, names and tags of its
-// fields. A version of a program that differs in these would miss entries, store them a second time, and
-// take other locks. So before its first use of a key in each session, a node checks two things:
+// The hub compares keys by their bytes, which depend on the kind of the key, such as number or text, and on the
+// order, names, tags and kinds of its fields. A version of a program that differs in these would miss entries,
+// store them a second time, and take other locks. So before its first use of a key in each session, a node checks two things:
 //
 //  1. It opens an empty object whose parameter is a digest of its form. The hub refuses that while a node
 //     with another form has the object open. This covers maps that are empty, or used only for their locks.
@@ -36,13 +40,11 @@ const (
 //
 // A node that stores a key has done step 1 before, so each earlier key is noticed by one of the steps.
 //
-// Keys without fields differ only if their type has changed, as from int to string. For them a node takes only step 2,
-// once, so that a map costs no second object.
-//
 // Sorting the fields would give all versions one form, but not that of the keys that are stored already. A
 // stored record of the form would outlive the last entry, and refuse programs that harm nobody.
 type keyForm struct {
-	claim     *Base         // nil if keys have no fields
+	claim     *Base
+	oldClaim  *Base         // that of nodes below proto.LevelStrict, who compare no kinds; nil if keys have no fields
 	mayOmit   bool          // the key has fields that are left out when they are zero
 	checking  chan struct{} // holds an element while a goroutine checks
 	confirmed atomic.Pointer[confirmedForm]
@@ -51,33 +53,63 @@ type keyForm struct {
 // A confirmedForm is the result of a check that has passed.
 type confirmedForm struct {
 	session machine.Session // 0 if the hub's disk was full, so that step 1 is still to be done
-	claim   *ledger.Object
+	claims  map[*Base]*ledger.Object
 	strays  map[string]string // keys that are stored in another form, among others that fit, by their own form
 }
 
 // newKeyForm returns the form of keys of type t.
 func newKeyForm(h Host, mapName string, t reflect.Type) *keyForm {
 	f := &keyForm{checking: make(chan struct{}, 1)}
-	if !hasPart(t, codec.IsObject) || t.Kind() == reflect.Struct && !codec.IsObject(t) {
-		return f
+
+	// A string is raw, unlike the text that a method writes.
+	form := []byte{codec.TagOf(t)}
+	if form[0] == codec.TagJSON {
+		form = f.describe(form, t, true)
 	}
 
-	name := keyFormPrefix + mapName
-	if len(name) > MaxName {
-		name = fmt.Sprintf("%s%x", keyFormPrefix, sha256.Sum256([]byte(mapName)))
+	f.claim = newKeyClaim(h, keyFormPrefix, mapName, form)
+	if hasPart(t, codec.IsObject) && (t.Kind() != reflect.Struct || codec.IsObject(t)) {
+		f.oldClaim = newKeyClaim(h, fieldNamesPrefix, mapName, f.describe(nil, t, false))
 	}
-
-	digest := sha256.Sum256(f.describe(nil, t))
-	f.claim = NewBase(h, ID{Kind: proto.KindWaitGroup, Name: name, Param: uint64(binary.BigEndian.Uint32(digest[:]))}, nil)
 	return f
 }
 
-// describe appends the names and the order of the fields that every key has. It leaves out those that may be
-// omitted, since a version that adds one still agrees with the others on all their keys.
-func (f *keyForm) describe(b []byte, t reflect.Type) []byte {
+func newKeyClaim(h Host, prefix, mapName string, form []byte) *Base {
+	name := prefix + mapName
+	if len(name) > MaxName {
+		name = fmt.Sprintf("%s%x", prefix, sha256.Sum256([]byte(mapName)))
+	}
+
+	digest := sha256.Sum256(form)
+	return NewBase(h, ID{Kind: proto.KindWaitGroup, Name: name, Param: uint64(binary.BigEndian.Uint32(digest[:]))}, nil)
+}
+
+// IsKeyClaim reports whether a wait group with a name is the claim of a keyForm. Users do not know it as an object.
+func IsKeyClaim(name string) bool {
+	return strings.HasPrefix(name, keyFormPrefix) || strings.HasPrefix(name, fieldNamesPrefix)
+}
+
+// jsonKindOf returns the first byte of the JSON of a type's zero value, or 0 if that has none. Numbers of all types
+// have the same.
+func jsonKindOf(t reflect.Type) byte {
+	data, err := codec.JSON(reflect.Zero(t).Interface())
 	switch {
+	case err != nil:
+		return 0
+	case data[0] == '-' || '0' <= data[0] && data[0] <= '9':
+		return '0'
+	}
+	return data[0]
+}
+
+// describe appends the names and the order of the fields that every key has, and with withKinds their kinds. It leaves
+// out those that may be omitted, since a version that adds one still agrees with the others on all their keys.
+func (f *keyForm) describe(b []byte, t reflect.Type, withKinds bool) []byte {
+	switch {
+	case withKinds && (userjson.Marshals(reflect.PointerTo(t)) || t.Kind() != reflect.Array && !codec.IsObject(t)):
+		return append(b, jsonKindOf(t))
 	case t.Kind() == reflect.Array:
-		return f.describe(fmt.Appendf(b, "[%d]", t.Len()), t.Elem())
+		return f.describe(fmt.Appendf(b, "[%d]", t.Len()), t.Elem(), withKinds)
 	case !codec.IsObject(t):
 		return b
 	}
@@ -88,7 +120,7 @@ func (f *keyForm) describe(b []byte, t reflect.Type) []byte {
 			f.mayOmit = true
 			continue
 		}
-		b = f.describe(fmt.Appendf(b, "%q %t,", field.Name, field.Quoted), field.Type)
+		b = f.describe(fmt.Appendf(b, "%q %t,", field.Name, field.Quoted), field.Type, withKinds)
 	}
 	return append(b, '}')
 }
@@ -98,13 +130,19 @@ func (f *keyForm) release() {
 	if f == nil {
 		return
 	}
-	if c := f.confirmed.Swap(nil); c != nil && c.claim != nil {
-		f.claim.closeObject(c.claim)
+	if c := f.confirmed.Swap(nil); c != nil {
+		c.closeClaims()
 	}
 }
 
-// ChecksKeys reports whether CheckKey protects the locks of keys too.
-func (m *MapCore) ChecksKeys() bool { return m.form != nil && m.form.claim != nil }
+func (c *confirmedForm) closeClaims() {
+	for claim, object := range c.claims {
+		claim.closeObject(object)
+	}
+}
+
+// ChecksKeys reports whether CheckKey has anything to check, which it has in a cluster.
+func (m *MapCore) ChecksKeys() bool { return m.form != nil }
 
 // CheckKey returns ErrMismatch if other programs write an encoded key with other bytes than this one. It asks
 // the hub once in each session.
@@ -129,9 +167,6 @@ func (m *MapCore) CheckKey(ctx context.Context, key []byte) error {
 // currentForm returns the result of this session's check, or nil.
 func (m *MapCore) currentForm() *confirmedForm {
 	c := m.form.confirmed.Load()
-	if m.form.claim == nil {
-		return c
-	}
 	if session, ok := m.Node.Ledger.Session(); c == nil || !ok || c.session != session {
 		return nil
 	}
@@ -150,41 +185,55 @@ func (m *MapCore) confirmForm(ctx context.Context) (*confirmedForm, error) {
 		return c, nil
 	}
 
-	if f.claim == nil {
-		strays, err := m.compareStoredKeys(ctx, sampledPlain)
-		if err != nil {
-			return nil, err
+	claims, limit := []*Base{f.claim}, uint64(sampledPlain)
+	if f.oldClaim != nil {
+		if limit = sampledKeys; !m.Node.HasLevel(proto.LevelStrict) {
+			claims = append(claims, f.oldClaim)
 		}
-		c := &confirmedForm{strays: strays}
-		f.confirmed.Store(c)
-		return c, nil
 	}
 
-	// A map can be read while the hub's disk is full, but no object can be opened. With a store as the
-	// purpose, OpenFor does not wait for room.
-	c := &confirmedForm{claim: f.claim.object()}
-	var err error
+	c := &confirmedForm{claims: map[*Base]*ledger.Object{}}
+	err := c.openClaims(ctx, claims)
 	var full *ledger.DiskFullError
 	var other *ledger.KindError
-	c.session, err = c.claim.OpenFor(ctx, proto.Op{Verb: proto.VerbMapStore})
 	switch {
 	case errors.As(err, &full):
 		if earlier := f.confirmed.Load(); earlier != nil {
 			return earlier, nil
 		}
 	case errors.As(err, &other):
-		return nil, m.keyMismatch(fmt.Sprintf("another node uses it with keys of other fields than %v", m.keyType))
+		c.closeClaims()
+		return nil, m.keyMismatch(fmt.Sprintf("another node uses it with keys of another kind, or of other fields, than %v", m.keyType))
 	case err != nil:
 		return nil, m.userError("use", err)
 	}
 
-	if c.strays, err = m.compareStoredKeys(ctx, sampledKeys); err != nil {
-		f.claim.closeObject(c.claim)
+	if c.strays, err = m.compareStoredKeys(ctx, limit); err != nil {
+		c.closeClaims()
 		f.confirmed.Store(nil)
 		return nil, err
 	}
 	f.confirmed.Store(c)
 	return c, nil
+}
+
+// openClaims takes step 1. It sets c.session to that of the first claim, so that the check is repeated if that has ended.
+func (c *confirmedForm) openClaims(ctx context.Context, claims []*Base) error {
+	var first machine.Session
+	for _, claim := range claims {
+		c.claims[claim] = claim.object()
+
+		// A map can be read while the hub's disk is full, but no object can be opened. With a store as the
+		// purpose, OpenFor does not wait for room.
+		session, err := c.claims[claim].OpenFor(ctx, proto.Op{Verb: proto.VerbMapStore})
+		if err != nil {
+			return err
+		}
+		first = cmp.Or(first, session)
+	}
+
+	c.session = first
+	return nil
 }
 
 // compareStoredKeys returns an error if the first keys of the map have another form. If only some have, as

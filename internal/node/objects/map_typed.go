@@ -26,7 +26,7 @@ type Map[K comparable, V any] struct {
 func GetMap[K comparable, V any](h Host, name string) *Map[K, V] {
 	core := shareMap(h, name, reflect.TypeFor[K](), reflect.TypeFor[V](), func(core *MapCore) {
 		m := &Map[K, V]{Core: core}
-		m.keys.codec = codec.For[K]()
+		m.keys.codec = codec.ForKeys[K]()
 		m.keys.rules = newKeyRules(core.keyType, m.keys.codec.EncodeFault())
 		m.values.m, m.values.codec = core, codec.ForEntries[V]()
 		m.values.sharesDecoded = m.values.codec.Copies()
