@@ -117,7 +117,7 @@ func (h *Health) checkHungTasks(e *tasks.ExecutorInfo, name string) {
 // failureNews is how long a durable task that has failed for good is a finding at least, however short its RetainFailed is.
 const failureNews = time.Hour
 
-// checkFailedTasks adds a finding about durable tasks that have failed for good, and that nobody has retried or deleted.
+// checkFailedTasks adds a finding about durable tasks that have failed for good, and that no operator has retried or deleted.
 // Their submitters may be gone, whereas the submitter of any other task gets its error.
 func (h *Health) checkFailedTasks(e *tasks.ExecutorInfo) {
 	ago := func(t tasks.Trouble) time.Duration { return time.Duration(max(e.Now-t.At, 0)) * time.Millisecond }
