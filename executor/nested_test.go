@@ -185,7 +185,7 @@ func TestNested_Backlog(t *testing.T) {
 		"AwaitBatch":     {wait: byBatch, most: 16},
 		"own Work":       {wait: byInvokeAll, ownWork: true, most: 16},
 		"other executor": {wait: byInvokeAll, ownWork: true, elsewhere: true, most: 16},
-		"Concurrency":    {wait: byInvokeAll, cfg: executor.Config{Concurrency: 2}, most: 2},
+		"Concurrency":    {wait: byInvokeAll, cfg: executor.Config{Concurrency: 2, PerProcess: true}, most: 2},
 		"Capacity":       {wait: byInvokeAll, cfg: executor.Config{Capacity: 3}, most: 6},
 		"batch, full":    {wait: byBatch, cfg: executor.Config{Capacity: 2}, most: 4},
 	} {

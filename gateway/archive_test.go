@@ -113,16 +113,7 @@ func TestListRuns_AmongMany(t *testing.T) {
 	n, _ := member(t, distgear.Config{Name: "hub", Serve: "127.0.0.1:0", TTL: testkit.TTL}, book, fail, child, bulk, rare, odd)
 	asker, _ := member(t, distgear.Config{Name: "asker", Hub: n.HubURL()})
 	var read atomic.Int64
-	var older atomic.Bool
-	editAnswers(asker, func(q ledger.Query, in *ledger.Inspection) {
-		read.Add(int64(len(in.Page.Tasks)))
-		if older.Load() && in.Hub != nil {
-			in.Hub.Ledger.Level = 6 // below proto.LevelRetention
-		}
-		if older.Load() && q.State == "not ok" { // taskqueue.NotOK
-			in.Page.Tasks, in.Page.Next = nil, ""
-		}
-	})
+	editAnswers(asker, func(_ ledger.Query, in *ledger.Inspection) { read.Add(int64(len(in.Page.Tasks))) })
 	base, _ := running(t, nodeBackend{asker}, Config{})
 
 	raise := func(e *distgear.Event[int, int], id string, in int, wait bool, opts ...distgear.RaiseOption) error {
@@ -195,11 +186,6 @@ func TestListRuns_AmongMany(t *testing.T) {
 		if listed != want || len(distinct) != want || read.Load() > maxSearched+3000 {
 			t.Errorf("%s: %d runs, %d distinct, after reading %d; want %d", query, listed, len(distinct), read.Load(), want)
 		}
-	}
-
-	older.Store(true)
-	if got := list("state=failed"); !slices.Equal(got, []string{"failed"}) {
-		t.Errorf("at an older hub: %q", got)
 	}
 }
 

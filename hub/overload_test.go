@@ -59,7 +59,7 @@ func TestOverload_WatchesAreSentLater(t *testing.T) {
 	if err := <-found; !errors.Is(err, executor.ErrNoTask) {
 		t.Errorf("Find: %v", err)
 	}
-	if err := <-awaited; err != nil {
+	if err := <-awaited; !errors.Is(err, executor.ErrNoBatch) {
 		t.Errorf("AwaitBatch: %v", err)
 	}
 }

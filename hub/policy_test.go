@@ -230,7 +230,7 @@ func TestRights_ThreeHubsAndTheirNodes(t *testing.T) {
 	defer background.Wait()
 	for i, route := range routes {
 		cfg := h.cfg
-		cfg.Token, cfg.Name, cfg.Route, cfg.Peers = "", fmt.Sprint("h", i), route, routes
+		cfg.Token, cfg.Name, cfg.Route, cfg.Peers, cfg.Dir = "", fmt.Sprint("h", i), route, routes, hub.InMemory
 		background.Go(func() { hubs[i], errs[i] = hub.Start(t.Context(), cfg) })
 	}
 	background.Wait()
