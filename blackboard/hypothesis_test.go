@@ -2,6 +2,7 @@ package blackboard
 
 import (
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,9 @@ func TestLevel_TellsAddedFromRenamed(t *testing.T) {
 	type renamed struct {
 		Tags []string `json:",omitempty"`
 	}
+	type unmarkable struct {
+		Host netip.Addr `json:",omitzero"`
+	}
 	b := alone(t)
 	id := post(t, b, Level[added]("item"), Hypothesis[added]{Value: added{Text: "a"}})[0]
 
@@ -84,6 +88,7 @@ func TestLevel_TellsAddedFromRenamed(t *testing.T) {
 		}
 	}
 	wantMisfit(func(tx *Tx) error { _, _, err := Level[renamed]("item").Get(tx, id); return err })
+	wantMisfit(func(tx *Tx) error { _, _, err := Level[unmarkable]("item").Get(tx, id); return err })
 
 	find(t, b, Level[first]("item"))
 	update(t, b, func(tx *Tx) { Level[first]("item").Change(tx, Hypothesis[first]{ID: id, Value: first{"b"}}) })

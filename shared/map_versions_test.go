@@ -294,8 +294,16 @@ func TestMap_RenamedFieldIsRefused(t *testing.T) {
 
 func TestMap_LocksAndEmptyMapsWithKeysOfAnotherKind(t *testing.T) {
 	type textSeatKey struct{ Show, Seat string }
+	type optionalKey[T any] struct {
+		Show string
+		Seat T `json:",omitzero"`
+	}
 	ctx, next := t.Context(), versions(t)
 	first, later := next(distgear.Config{}), next(distgear.Config{})
+
+	_, optional := shared.NewMap[optionalKey[int], string](first, "optional").Key(optionalKey[int]{"a", 1}).Lock(ctx)
+	must(t, optional)
+	is(t, "Store", shared.NewMap[optionalKey[string], string](later, "optional").Store(ctx, optionalKey[string]{"a", "1"}, "bob"), shared.ErrMismatch)
 
 	_, number := shared.NewMap[int, string](first, "number").Key(1).Lock(ctx)
 	_, text := shared.NewMap[string, string](first, "text").Key("::1").Lock(ctx)

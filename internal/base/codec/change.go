@@ -332,7 +332,7 @@ func (c *comparison) lostFields() (lost []lostField) {
 				if f.place != p && !isMoved {
 					continue
 				}
-				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry || c.isInline && f.takesNull
+				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry || c.isInline
 				isMisspelt := c.isCallers && !isMoved && userjson.Resembles(name, f.Name)
 
 				// A caller and the releases up to 0.5.0 write no setMark, so a zero may be a set pointer that was renamed.

@@ -383,11 +383,15 @@ func TestRenamedField_IsNotKeptAsZeroBesideItsReplacement(t *testing.T) {
 	type carrying struct {
 		Rest
 
-		Cents int
+		Cents int `json:",omitempty"`
 	}
 	stored := []byte(`j{"Amount":0}`)
 
 	kept, err := codec.ForEntries[inCents]().Keep([]byte(`{"Cents":5}`), stored[1:])
+	must.OK(t, err)
+	keptByOptional, err := codec.ForEntries[struct {
+		Cents int `json:",omitempty"`
+	}]().Keep([]byte(`{"Cents":5}`), stored[1:])
 	must.OK(t, err)
 
 	var v carrying
@@ -396,7 +400,7 @@ func TestRenamedField_IsNotKeptAsZeroBesideItsReplacement(t *testing.T) {
 	carried, err := codec.Append(nil, v)
 	must.OK(t, err)
 
-	for _, data := range [][]byte{append([]byte("j"), kept...), carried} {
+	for _, data := range [][]byte{append([]byte("j"), kept...), append([]byte("j"), keptByOptional...), carried} {
 		_, c := codec.ForEntries[before]().Read(data)
 		must.Fail(t, c.RefusalIfKept(), codec.ErrMisfit, "Amount instead")
 	}

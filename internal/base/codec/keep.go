@@ -54,7 +54,7 @@ func (s *shape) keepInStruct(next, earlier []jsonMember, path string) (_ []byte,
 	// A zero that the type lacks may be the former name of a field that the earlier value lacks. If it stayed, a program
 	// with that name would read the zero, and take the new name for an added field.
 	mayBeRenamed := slices.ContainsFunc(s.fields, func(f shapeField) bool {
-		return lacksRequired(earlier, &f.Field) && indexOfName(next, f.Name) >= 0
+		return lacksField(earlier, &f.Field) && indexOfName(next, f.Name) >= 0
 	})
 
 	for _, old := range earlier {
@@ -175,9 +175,9 @@ func (m *jsonMember) isSet() bool {
 	return at.isSet(m.value)
 }
 
-// lacksRequired reports whether an object lacks a field that its writer could not have omitted.
-func lacksRequired(object []jsonMember, f *userjson.Field) bool {
-	return !f.MayOmit && !slices.ContainsFunc(object, func(m jsonMember) bool { return f.Matches(m.name) })
+// lacksField reports whether an object has no member for a field.
+func lacksField(object []jsonMember, f *userjson.Field) bool {
+	return !slices.ContainsFunc(object, func(m jsonMember) bool { return f.Matches(m.name) })
 }
 
 func membersOf(container []byte) (members []jsonMember) {

@@ -127,7 +127,7 @@ func (k knownFields) unknownIn(object []byte) UnknownFields {
 	members := membersOf(object)
 	mayBeRenamed := false // see keepInStruct
 	for _, f := range k {
-		mayBeRenamed = mayBeRenamed || lacksRequired(members, f.Field)
+		mayBeRenamed = mayBeRenamed || lacksField(members, f.Field)
 	}
 
 	var unknown []jsonMember

@@ -7,7 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -41,10 +43,10 @@ const (
 // A node that stores a key has done step 1 before, so each earlier key is noticed by one of the steps.
 //
 // Sorting the fields would give all versions one form, but not that of the keys that are stored already. A
-// stored record of the form would outlive the last entry, and refuse programs that harm nobody.
+// stored record of the form would outlive the last entry, and refuse programs that do no harm.
 type keyForm struct {
-	claim     *Base
-	oldClaim  *Base         // that of nodes below proto.LevelStrict, who compare no kinds; nil if keys have no fields
+	claims    []*Base       // one for the key, and one for each field that may be omitted
+	oldClaim  *Base         // that of nodes below proto.LevelStrict, which compare no kinds; nil if keys have no fields
 	mayOmit   bool          // the key has fields that are left out when they are zero
 	checking  chan struct{} // holds an element while a goroutine checks
 	confirmed atomic.Pointer[confirmedForm]
@@ -67,11 +69,34 @@ func newKeyForm(h Host, mapName string, t reflect.Type) *keyForm {
 		form = f.describe(form, t, true)
 	}
 
-	f.claim = newKeyClaim(h, keyFormPrefix, mapName, form)
+	f.claims = []*Base{newKeyClaim(h, keyFormPrefix, mapName, form)}
+	if form[0] == codec.TagJSON {
+		f.claimOptionalFields(h, mapName, "", t)
+	}
 	if hasPart(t, codec.IsObject) && (t.Kind() != reflect.Struct || codec.IsObject(t)) {
 		f.oldClaim = newKeyClaim(h, fieldNamesPrefix, mapName, f.describe(nil, t, false))
 	}
 	return f
+}
+
+// claimOptionalFields adds a claim for each field within t that may be omitted. Only the versions that have such a field
+// must agree on its kind.
+func (f *keyForm) claimOptionalFields(h Host, mapName, path string, t reflect.Type) {
+	for t.Kind() == reflect.Array {
+		t = t.Elem()
+	}
+	if !codec.IsObject(t) {
+		return
+	}
+
+	for _, field := range userjson.FieldsInOrder(t) {
+		at := path + "." + field.Name
+		if field.MayOmit {
+			prefix := fmt.Sprintf("%s%08x/", keyFormPrefix, crc32.ChecksumIEEE([]byte(at)))
+			f.claims = append(f.claims, newKeyClaim(h, prefix, mapName, f.describe(fmt.Append(nil, field.Quoted), field.Type, true)))
+		}
+		f.claimOptionalFields(h, mapName, at, field.Type)
+	}
 }
 
 func newKeyClaim(h Host, prefix, mapName string, form []byte) *Base {
@@ -185,7 +210,7 @@ func (m *MapCore) confirmForm(ctx context.Context) (*confirmedForm, error) {
 		return c, nil
 	}
 
-	claims, limit := []*Base{f.claim}, uint64(sampledPlain)
+	claims, limit := slices.Clip(f.claims), uint64(sampledPlain)
 	if f.oldClaim != nil {
 		if limit = sampledKeys; !m.Node.HasLevel(proto.LevelStrict) {
 			claims = append(claims, f.oldClaim)
