@@ -28,7 +28,8 @@ import (
 // such a field counts if it could hold the value.
 //
 // The extra fields of a caller's unchecked JSON are normal, so its first reader refuses only those that have a likely
-// replacement: one with a similar name, or one that could hold the value and is not optional. A pointer is optional too.
+// replacement: one with a similar name, or one that may not be omitted and could hold the value. A pointer is no
+// exception: the handler would take a renamed one for a value that the caller has left out.
 
 // A Change is the difference between a stored value and the type into which it was read. The methods of a nil Change
 // are those of a value without a difference.
@@ -342,7 +343,7 @@ func (c *comparison) lostFields() (lost []lostField) {
 				if isMoved || isExpected || f.canHold(value) {
 					l.replacements = append(l.replacements, path)
 				}
-				if isMisspelt || c.isCallers && isExpected && f.Type.Kind() != reflect.Pointer && f.canHold(value) {
+				if isMisspelt || c.isCallers && isExpected && f.canHold(value) {
 					l.likely = append(l.likely, path)
 				}
 			}

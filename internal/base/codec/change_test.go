@@ -173,7 +173,6 @@ func TestRead_FirstReaderOfACaller(t *testing.T) {
 		Cents int
 		Note  string `json:",omitempty"`
 		Limit *int   `json:",omitempty"`
-		Email *string
 	}
 	for text, misfit := range map[string]string{
 		`{"cents":1,"trace":"x","count":7}`: "",
@@ -195,6 +194,11 @@ func TestRead_FirstReaderOfACaller(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestRead_FirstReaderOfACallerNoticesARenamedPointer(t *testing.T) {
+	err := codec.Decode(codec.AsCallers([]byte(`j{"limit":7}`)), new(struct{ Ceiling *int }))
+	must.Fail(t, err, codec.ErrMisfit, "has limit, and the type has Ceiling")
 }
 
 // selfDecoding reads only its own field.
