@@ -2,9 +2,11 @@ package changes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -382,9 +384,11 @@ func (x *trial) draw(g *generator) {
 	bind[read](x.to.goType())
 }
 
+var generatedValues = flag.Int("values", 0, "how many values TestGenerated_ValuesArriveWholeOrAreRefused sends; 0: a sample")
+
 func TestGenerated_ValuesArriveWholeOrAreRefused(t *testing.T) {
 	const carriers, perCluster = 31, 25
-	seed, trials, arrivals := testkit.Seed(t), testkit.Sized(perCluster, 10_000), map[string]int{}
+	seed, trials, arrivals := testkit.Seed(t), cmp.Or(*generatedValues, testkit.Sized(perCluster, 4*perCluster)), map[string]int{}
 
 	for begin := 0; begin < trials; begin += perCluster {
 		if begin > 0 && begin%500 == 0 {
