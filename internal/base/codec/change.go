@@ -328,12 +328,13 @@ func (c *comparison) lostFields() (lost []lostField) {
 				value = p.zeros[name]
 			}
 
+			fieldName, isAside := strings.CutSuffix(name, asideSuffix)
 			for _, f := range absent {
 				isMoved := f.place != p && strings.EqualFold(f.Name, name)
-				if f.place != p && !isMoved {
+				if f.place != p && !isMoved || l.looksZero && isAside && !f.Matches(fieldName) && !containsFold(f.former, fieldName) {
 					continue
 				}
-				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry || c.isInline
+				path, isExpected := f.place.prefix+f.Name, !f.MayOmit || c.isEntry || c.isInline || l.looksZero && isAside
 				isMisspelt := c.isCallers && !isMoved && userjson.Resembles(name, f.Name)
 
 				// A caller and the releases up to 0.5.0 write no setMark, so a zero may be a set pointer that was renamed.

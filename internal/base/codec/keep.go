@@ -51,8 +51,7 @@ func (s *shape) keepInStruct(next, earlier []jsonMember, path string) (_ []byte,
 		path += "."
 	}
 
-	// A zero that the type lacks may be the former name of a field that the earlier value lacks. If it stayed, a program
-	// with that name would read the zero, and take the new name for an added field.
+	// A zero that the type lacks may be the former name of a field that the earlier value lacks: see asideSuffix.
 	mayBeRenamed := slices.ContainsFunc(s.fields, func(f shapeField) bool {
 		return lacksField(earlier, &f.Field) && indexOfName(next, f.Name) >= 0
 	})
@@ -60,7 +59,13 @@ func (s *shape) keepInStruct(next, earlier []jsonMember, path string) (_ []byte,
 	for _, old := range earlier {
 		f := s.field(old.name)
 		if f == nil {
-			if indexOfName(next, old.name) < 0 && !s.drops(old.name) && s.formerField(old.name) == nil && (!mayBeRenamed || old.isSet()) {
+			if s.declares(old.name) || s.declares(old.fieldName()) || mayBeRenamed && string(old.value) == "null" {
+				continue
+			}
+			if mayBeRenamed && !old.isSet() {
+				old = old.setAside()
+			}
+			if indexOfName(next, old.name) < 0 {
 				next = append(next, old)
 			}
 			continue
@@ -78,6 +83,11 @@ func (s *shape) keepInStruct(next, earlier []jsonMember, path string) (_ []byte,
 		}
 	}
 	return joinMembers(next, '{', '}'), nil
+}
+
+// declares reports whether the struct has a name as a field, as the former name of one, or as dropped.
+func (s *shape) declares(name string) bool {
+	return s.field(name) != nil || s.formerField(name) != nil || s.drops(name)
 }
 
 func (s *shape) keepInMap(next, earlier []jsonMember, path string) (_ []byte, ambiguous *lostField) {
@@ -170,7 +180,7 @@ type jsonMember struct {
 }
 
 // isSet is cursor.isSet for a member of an object.
-func (m *jsonMember) isSet() bool {
+func (m jsonMember) isSet() bool {
 	at := cursor{b: m.key, i: len(m.key), isObject: true, nameTo: skipString(m.key, 0)}
 	return at.isSet(m.value)
 }

@@ -137,8 +137,10 @@ func (k knownFields) unknownIn(object []byte) UnknownFields {
 				continue
 			}
 			m.value = []byte(f.inner.unknownIn(m.value))
-		} else if mayBeRenamed && !m.isSet() {
+		} else if _, ok := k.member(m.fieldName()); ok || mayBeRenamed && string(m.value) == "null" {
 			continue
+		} else if mayBeRenamed && !m.isSet() {
+			m = m.setAside()
 		}
 		if m.key != nil && len(m.value) > 0 {
 			unknown = append(unknown, m)
