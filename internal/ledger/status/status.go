@@ -101,6 +101,8 @@ type Statement struct {
 	Place string  `json:"place"`
 	Why   string  `json:"why"`
 	Ran   []Share `json:"ran"`
+
+	Goroutines uint64 `json:"goroutines,omitzero"` // zero if the program was built with 0.5.0
 }
 
 // Share is a protocol.Share.

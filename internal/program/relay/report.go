@@ -161,7 +161,7 @@ func addActivity(report *status.Report, activity *protocol.Activity) {
 	report.Pools, _ = status.DescribeProgress(activity.Progress) // the hub has the load of each process
 
 	for _, s := range activity.Statements {
-		statement := status.Statement{Name: s.Name, Place: s.Place, Why: s.Why}
+		statement := status.Statement{Name: s.Name, Place: s.Place, Why: s.Why, Goroutines: s.Goroutines}
 		for _, share := range s.Ran {
 			statement.Ran = append(statement.Ran, status.Share{Process: share.Process, Goroutines: share.Goroutines, Work: milliseconds(share.Work)})
 		}

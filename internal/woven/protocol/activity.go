@@ -22,6 +22,10 @@ type Statement struct {
 	Place string  // "main.go:21"
 	Why   string  // one sentence on why its goroutines run where they do
 	Ran   []Share // by Process
+
+	// Goroutines counts each goroutine once. It is not the sum of Ran, which has a goroutine
+	// that moved in each of its processes, and lacks those that have not begun.
+	Goroutines uint64
 }
 
 // A Share is the part of a Statement's goroutines that ran in one process.
@@ -47,6 +51,7 @@ func (a *Activity) Append(b []byte) []byte {
 		w.Text(s.Name)
 		w.Text(s.Place)
 		w.Text(s.Why)
+		w.Uint(s.Goroutines)
 		w.Uint(uint64(len(s.Ran)))
 		for _, share := range s.Ran {
 			w.Uint(uint64(share.Process))
@@ -68,7 +73,7 @@ func (a *Activity) Append(b []byte) []byte {
 }
 
 // ParseReport returns the parts of the Body of a Report, and reports whether they were complete.
-// Programs of earlier releases send no Activity.
+// A run that nobody watches sends no Activity.
 func ParseReport(body []byte) (u Usage, a Activity, ok bool) {
 	r := Reader{Rest: body}
 	for _, field := range u.fields() {
@@ -79,7 +84,7 @@ func ParseReport(body []byte) (u Usage, a Activity, ok bool) {
 	}
 
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
-		s := Statement{Name: r.Text(), Place: r.Text(), Why: r.Text()}
+		s := Statement{Name: r.Text(), Place: r.Text(), Why: r.Text(), Goroutines: r.Uint()}
 		for shares := r.Uint(); shares > 0 && !r.Failed; shares-- {
 			s.Ran = append(s.Ran, Share{Process: uint32(r.Uint()), Goroutines: r.Uint(), Work: r.Uint()})
 		}

@@ -55,10 +55,6 @@ func (p *Progress) encode(w *Writer) {
 }
 
 func (p *Progress) decode(r *Reader) {
-	if len(r.Rest) == 0 {
-		return // the program is of an earlier release
-	}
-
 	for n := r.Uint(); n > 0 && !r.Failed; n-- {
 		p.Pools = append(p.Pools, Pool{
 			Name: r.Text(), Place: r.Text(), Workers: r.Bool(),

@@ -323,6 +323,7 @@ export interface Statement {
   place: string;
   why: string;
   ran?: Share[];
+  goroutines?: number;
 }
 
 export interface Share {

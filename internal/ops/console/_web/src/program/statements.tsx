@@ -10,7 +10,9 @@ const fewStatements = 4;
 const fewShares = 8;
 
 const workOf = ({ ran }: Statement) => sum(ran ?? [], (share) => share.work_ms);
-const goroutinesOf = ({ ran }: Statement) => sum(ran ?? [], (share) => share.goroutines);
+
+// The shares count a goroutine that has moved more than once, but a program built with 0.5.0 reports nothing else.
+const goroutinesOf = ({ goroutines, ran }: Statement) => goroutines ?? sum(ran ?? [], (share) => share.goroutines);
 
 export function Statements({ run }: { run: ProgramRun }) {
   const processes = new Map(run.processes.map((process) => [process.number, process]));

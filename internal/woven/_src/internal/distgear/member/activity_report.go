@@ -41,6 +41,7 @@ func busiestStatements() (statements []protocol.Statement) {
 		s := row.site
 		statements = append(statements, protocol.Statement{
 			Name: shorten(s.title), Place: shorten(s.place), Why: shorten(s.why()), Ran: largestShares(row.shares),
+			Goroutines: row.started(),
 		})
 	}
 	return statements
@@ -69,6 +70,14 @@ func statementRows() (rows []*statementRow) {
 		}
 	}
 	return rows
+}
+
+// started returns how often the program has executed the statement.
+func (row *statementRow) started() uint64 {
+	if row.site.pool == nil {
+		return row.goroutines // siteOfCaller has found only methods like WaitGroup.Go
+	}
+	return row.site.pool.counts.Started
 }
 
 func (row *statementRow) add(share protocol.Share) {
