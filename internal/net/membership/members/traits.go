@@ -213,7 +213,8 @@ func compareCompany(ours, theirs map[string]Traits) vote {
 	return differs
 }
 
-// areUnrelated reports whether two handlers differ in at least two respects, and in more than they agree in.
+// areUnrelated reports whether two handlers differ in origin and company, or else in at least two respects and in more
+// than they agree in.
 func areUnrelated(a, b Traits, company vote) bool {
 	origin := compareTrait(a.Program, b.Program)
 	switch packages := compareTrait(a.Package, b.Package); {
@@ -221,6 +222,9 @@ func areUnrelated(a, b Traits, company vote) bool {
 		origin = agrees
 	case packages == differs && origin == agrees && company != agrees: // one binary may have the code of two teams
 		origin = abstains
+	}
+	if origin == differs && company == differs { // many programs have a Request with an ID, so equal types prove nothing
+		return true
 	}
 	if company == bothAlone {
 		company = agrees
@@ -336,7 +340,7 @@ func (m *Machine) formerHolderFault(ours, vacant map[string]Traits) string {
 		// An open run of the holder may call any of its actions later.
 		if m.cfg.HasWork(slices.Collect(maps.Keys(theirs))) {
 			return fmt.Sprintf("the hub has work of a program that had %s %q, and this one would get it: rename the handler, "+
-				"or use another Dir or Cluster; if it is meant to do that work, add SharesName: true to it", StrangerText, name)
+				"use another Dir or Cluster, or delete that program's open and failed work; if it is meant to do that work, add SharesName: true to it", StrangerText, name)
 		}
 		idle[h.Life] = true
 	}

@@ -22,7 +22,7 @@ func TestTraits_TellReleasesFromStrangers(t *testing.T) {
 		{"both", mail, Traits{"shop", "shop/mail", "Letter", "[cc text to]", ""}, "order", "order", false},
 		{"the module is renamed", mail, Traits{"store", "store/mail", "Mail", "[text to]", ""}, "order", "order", false},
 		{"the module is renamed, and a field is added", mail, Traits{"store", "store/mail", "Mail", "[cc text to]", ""}, "", "", false},
-		{"the handler moves to another service", mail, Traits{"mailer", "mailer/send", "Mail", "[text to]", ""}, "order", "bounce", false},
+		{"another service takes the handler's package", mail, Traits{"mailer", "shop/mail", "Mail", "[text to]", ""}, "order", "bounce", false},
 		{"the binary of a plain handler is renamed", text, Traits{Program: "store", Shape: "string"}, "order", "", false},
 		{"the handler moves to another package, and the type is renamed", mail, Traits{"shop", "shop/post", "Letter", "[text to]", ""}, "", "", false},
 		{"both, and a field is added", mail, Traits{"shop", "shop/post", "Letter", "[cc text to]", ""}, "order", "order", false},
@@ -34,6 +34,7 @@ func TestTraits_TellReleasesFromStrangers(t *testing.T) {
 		{"another team in one binary", mail, Traits{"shop", "shop/mail", "Alarm", "[severity text to]", ""}, "order", "", true},
 		{"another team's only handler", mail, Traits{"ops", "ops/page", "Alarm", "[severity text to]", ""}, "", "", true},
 		{"another team's type of the same name", mail, Traits{"ops", "ops/page", "Mail", "[pager]", ""}, "order", "page", true},
+		{"another team's equal type", mail, Traits{"ops", "ops/page", "Mail", "[text to]", ""}, "order", "page", true},
 		{"another team's plain handler", text, Traits{Program: "ops", Shape: "string"}, "order", "page", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
