@@ -445,7 +445,8 @@ func TestSurvival_APauseEnds(t *testing.T) {
 	t.Parallel()
 	for wait, survived := 1500*time.Millisecond, false; !survived; wait *= 2 {
 		playScene(t, "calms", func(r *run) {
-			r.Modes = []string{protocol.ModeExplain}
+			// A member earns credit for each processor. With several, a starved one could afford all its checkpoints.
+			r.Modes, r.Env = []string{protocol.ModeExplain}, []string{"GOMAXPROCS=1"}
 			l := r.goLive()
 			member := l.readNumber()
 			elapses(l.over, wait)
