@@ -71,6 +71,8 @@ func (c *entryCodec[T]) append(b []byte, v T, unknown string) ([]byte, error) {
 	case err != nil:
 	case len(b) > start && b[start] == codec.TagJSON:
 		b = append(b[:start], b[start+1:]...)
+	case len(b) > start && b[start] == codec.TagBinary: // a reader of T would expect that form, and patterns need JSON
+		err = fmt.Errorf("%T encodes itself as binary data, and an entry is JSON: make it a field of a struct", v)
 	default: // a string, bytes or nothing, which the codec has shorter forms for
 		b, err = c.appendJSON(b[:start], v)
 	}

@@ -3,6 +3,7 @@ package space_test
 import (
 	"context"
 	"errors"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,8 @@ func TestWrite_ValuesThatWouldBeLost(t *testing.T) {
 	}
 
 	_, err := space.New[sealed](n, "sealed").Write(ctx, sealed{"a"})
+	is(t, err, shared.ErrInvalid)
+	_, err = space.New[*url.URL](n, "links").Write(ctx, &url.URL{Host: "a"}) // no take could decode it
 	is(t, err, shared.ErrInvalid)
 }
 

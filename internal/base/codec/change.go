@@ -240,7 +240,10 @@ func (c *comparison) visit(s *shape, path string, value []byte) {
 		}
 	case !s.isStruct:
 		n := 0
-		for _, element := range parts(value, 0) {
+		for at, element := range parts(value, 0) {
+			if s.intKeys && at.isObject && hasPadding(at.rawName()) && !c.isCallers {
+				c.distortion = fmt.Sprintf("%s has the key %.40s, which an integer would change: read it into a map with string keys", cmp.Or(path, "the value"), at.rawName())
+			}
 			if n++; s.isArray && n > s.length && string(element) != "null" { // a zero may be a pointer's
 				c.distortion = fmt.Sprintf("%s has more than the %d elements of its array", cmp.Or(path, "the value"), s.length)
 			}

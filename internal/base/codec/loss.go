@@ -2,6 +2,8 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
+	"encoding"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -131,6 +133,9 @@ func (f lossFinder) findInParts(c *lossCheck, v reflect.Value) *loss {
 func (f lossFinder) findInInterface(v reflect.Value) *loss {
 	dynamic := v.Elem()
 	if l := f.find(typeInfoOf(dynamic.Type()).loss, dynamic); l != nil {
+		if v.Type() == errorType {
+			l.why = "is set, and would not arrive: send the error's text in a string, " + orOmit
+		}
 		return l
 	}
 
@@ -152,10 +157,11 @@ func (f lossFinder) findInInterface(v reflect.Value) *loss {
 }
 
 func (f lossFinder) findInMap(c *lossCheck, v reflect.Value) *loss {
+	texts := map[string]bool{} // of the keys that write themselves
 	for entry := v.MapRange(); entry.Next(); {
 		var l *loss
 		if v.Type().Key().Kind() != reflect.String {
-			l = f.find(c.key, entry.Key())
+			l = cmp.Or(f.find(c.key, entry.Key()), findTwinKey(entry.Key(), texts))
 		} else if f.checksText { // encoding/json ignores the methods of such a key
 			l = f.findInParts(c.key, entry.Key())
 		}
@@ -170,6 +176,38 @@ func (f lossFinder) findInMap(c *lossCheck, v reflect.Value) *loss {
 	return nil
 }
 
+// findTwinKey returns a loss if a map's key writes one of the texts. Otherwise it adds the key's text.
+func findTwinKey(key reflect.Value, texts map[string]bool) *loss {
+	if !key.Type().Implements(textMarshaler) || !key.CanInterface() || isNilPointer(key) {
+		return nil
+	}
+
+	marshaler, _ := reflect.TypeAssert[encoding.TextMarshaler](key)
+	text, _ := marshaler.MarshalText() // it has succeeded in the encoding
+	if texts[string(text)] {
+		return lossf("would replace another entry: both keys are written as %.50q: merge the entries, or use keys that differ as text", text)
+	}
+	texts[string(text)] = true
+	return nil
+}
+
+// findOmission returns a loss if JSON omits a field whose value is not zero.
+func (s *sentField) findOmission(v reflect.Value) *loss {
+	if s.hasPresence && !v.IsNil() && v.Len() == 0 {
+		return lossf("is empty, and would arrive unset: send the bytes of proto.Marshal, or leave the field nil")
+	}
+	if !s.OmitZero || !reportsZero(v) || !holdsData(v) {
+		return nil
+	}
+
+	// A decimal has several forms of zero in memory, and writes them all alike.
+	written, _ := json.Marshal(interfaceOf(v))
+	if zero, _ := json.Marshal(reflect.New(v.Type()).Interface()); bytes.Equal(written, zero) {
+		return nil
+	}
+	return lossf("is set, and would not arrive: omitzero omits it, because its method IsZero returns true: remove omitzero from its tag")
+}
+
 func (f lossFinder) findInFields(c *lossCheck, v reflect.Value) *loss {
 	f.typed = true
 	for i := range c.fields {
@@ -177,6 +215,9 @@ func (f lossFinder) findInFields(c *lossCheck, v reflect.Value) *loss {
 		field, err := v.FieldByIndexErr(sent.Index)
 		if err != nil { // an embedded pointer is nil
 			continue
+		}
+		if l := sent.findOmission(field); l != nil {
+			return l.within(".%s", sent.Path)
 		}
 		if l := f.find(sent.check, field); l != nil && !(sent.OmitZero && reportsZero(field)) {
 			return l.within(".%s", sent.Path)

@@ -39,6 +39,8 @@ type basket struct {
 type message struct {
 	state         struct{ info *int }
 	Name          string `json:"name,omitempty"`
+	Plain         []byte `protobuf:"bytes,2,opt,name=plain,proto3" json:"plain,omitempty"`
+	Optional      []byte `protobuf:"bytes,3,opt,name=optional,proto3,oneof" json:"optional,omitempty"`
 	unknownFields []byte
 	sizeCache     int32
 }
@@ -56,7 +58,18 @@ type (
 	}
 	left  struct{ ID int }
 	right struct{ ID int }
+
+	// A money is zero in any currency.
+	money struct {
+		Cents    int
+		Currency string
+	}
+	wallet struct {
+		Balance money `json:",omitzero"`
+	}
 )
+
+func (m money) IsZero() bool { return m.Cents == 0 }
 
 func (redacted) MarshalText() ([]byte, error) { return []byte("***"), nil }
 
@@ -93,6 +106,8 @@ func TestAppend_EverydayFieldsPass(t *testing.T) {
 		Indexed   indexed
 		Labels    map[string]any
 		Text      string
+		Wallet    wallet
+		Never     time.Time `json:",omitzero"`
 	}
 	v := &everyday{
 		lock: &sync.Mutex{}, index: map[string]int{},
@@ -101,8 +116,8 @@ func TestAppend_EverydayFieldsPass(t *testing.T) {
 		Addr: netip.MustParseAddr("fe80::1%eth0"), Prefix: netip.MustParsePrefix("10.0.0.0/8"), IP: net.IPv4(1, 2, 3, 4),
 		URL: &url.URL{Scheme: "https", Host: "a", RawQuery: "b=c"}, Name: sql.NullString{String: "a", Valid: true}, When: sql.Null[time.Time]{V: time.Now(), Valid: true},
 		Raw: json.RawMessage(`{"a": 9007199254740993}`), Number: "9007199254740993",
-		Message: &message{state: struct{ info *int }{new(1)}, Name: "a", sizeCache: 3}, Indexed: indexed{[]string{"a"}, 1},
-		Labels: map[string]any{"a": 1.5, "b": []any{"c", true, nil}}, Text: "\ufffd is valid",
+		Message: &message{state: struct{ info *int }{new(1)}, Name: "a", Plain: []byte{}, sizeCache: 3}, Indexed: indexed{[]string{"a"}, 1},
+		Labels: map[string]any{"a": 1.5, "b": []any{"c", true, nil}}, Text: "\ufffd is valid", Never: time.Time{}.Local(),
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -154,6 +169,7 @@ func TestAppend_LostParts(t *testing.T) {
 	hit, seen := &counted{}, &counted{}
 	hit.Hits.Add(1)
 	seen.Seen.Store("a", 1)
+	now := time.Now()
 	third := new(big.Float).SetPrec(200).Quo(big.NewFloat(1), big.NewFloat(3))
 
 	for want, v := range map[string]any{
@@ -162,7 +178,10 @@ func TestAppend_LostParts(t *testing.T) {
 		"basket.priced.Price.cents is set":        &basket{priced: &priced{"a", price{1}}},
 		"basket.Lines[1].Price.cents is set":      &basket{Lines: []priced{{}, {"a", price{1}}}},
 		"basket.Next.ByName[a].cents is set":      &basket{Next: &basket{ByName: map[string]*price{"a": {1}}}},
-		"basket.Err.s is set":                     &basket{Err: errors.New("no room")},
+		"wallet.Balance is set":                   wallet{money{Currency: "EUR"}},
+		"message.Optional is empty":               &message{Optional: []byte{}},
+		"would replace another entry":             map[time.Time]int{now: 1, now.Round(0): 2},
+		"send the error's text in a string":       &basket{Err: errors.New("no room")},
 		"basket.Extra[0].cents is set":            &basket{Extra: []any{price{1}}},
 		"Extra would arrive as another type":      &basket{Extra: 7},
 		"Extra[at] would arrive as another type":  &basket{Extra: map[string]any{"at": time.Now()}},
@@ -203,6 +222,15 @@ func TestAppend_UntypedPayloads(t *testing.T) {
 	for _, err := range []error{codec.ForRoundTrip[map[string]any]().Check(untyped), codec.ForRoundTrip[any]().Check(7), codec.ForRoundTrip[any]().Check([]byte("a"))} {
 		if err == nil || !strings.Contains(err.Error(), "would arrive as another type") {
 			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestRead_KeysThatAnIntegerWouldMerge(t *testing.T) {
+	for keys, fits := range map[string]bool{`"1":1,"01":2`: false, `"+1":1`: false, `"-0":1`: false, `"0":1,"-1":2,"10":3`: true} {
+		_, change := codec.For[struct{ ByCode map[int]int }]().Read([]byte(`j{"ByCode":{` + keys + `}}`))
+		if err := change.Refusal(); (err == nil) != fits {
+			t.Errorf("%s: %v", keys, err)
 		}
 	}
 }

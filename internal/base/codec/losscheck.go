@@ -38,7 +38,8 @@ const (
 type sentField struct {
 	userjson.Field
 
-	check *lossCheck
+	check       *lossCheck
+	hasPresence bool // it has the optional bytes of a protobuf message, for which empty differs from nil
 }
 
 // An unsentField is a field that JSON does not write, or cannot read.
@@ -79,6 +80,7 @@ var (
 	timeType     = reflect.TypeFor[time.Time]()
 	bigFloatType = reflect.TypeFor[big.Float]()
 	syncMapType  = reflect.TypeFor[sync.Map]()
+	zeroReporter = reflect.TypeFor[interface{ IsZero() bool }]()
 )
 
 func (ti *typeInfo) planLossCheck() {
@@ -121,11 +123,14 @@ func (p *lossPlanner) plan(t reflect.Type) *lossCheck {
 	case reflect.Map:
 		c.key, c.elem = p.plan(t.Key()), p.plan(t.Elem())
 		p.failure = p.failure || c.key == nil // JSON has no names for some types of keys
+		p.untraced = p.untraced || t.Key().Kind() != reflect.String && t.Key().Implements(textMarshaler)
 	case reflect.Struct:
 		fields, _ := userjson.Fields(t)
 		for _, f := range fields {
-			if check := p.plan(f.Type); check != nil {
-				c.fields = append(c.fields, sentField{f, check})
+			sent := sentField{f, p.plan(f.Type), f.MayOmit && isOptionalBytes(t.FieldByIndex(f.Index))}
+			mayOmitData := sent.hasPresence || f.OmitZero && pointerTo(f.Type).Implements(zeroReporter)
+			if p.untraced = p.untraced || mayOmitData; sent.check != nil || mayOmitData {
+				c.fields = append(c.fields, sent)
 			}
 		}
 		p.planUnsent(c, fields, t, "", nil, nil)
@@ -204,6 +209,13 @@ func mayHoldData(t reflect.Type, f reflect.StructField) bool {
 		return false // the cause of an error is reported beside its value
 	}
 	return f.Name != "_" && f.Type.Size() > 0 && f.Type != unknownFieldsType && !isSyncType(f.Type) && !isProtobufCache
+}
+
+// isOptionalBytes reports whether f is a field of bytes whose presence protobuf records. In proto3, that takes the
+// keyword optional, which the tag shows as oneof.
+func isOptionalBytes(f reflect.StructField) bool {
+	options := strings.Split(f.Tag.Get("protobuf"), ",")
+	return f.Type == reflect.TypeFor[[]byte]() && options[0] == "bytes" && (!slices.Contains(options, "proto3") || slices.Contains(options, "oneof"))
 }
 
 func isProtobufMessage(t reflect.Type) bool {

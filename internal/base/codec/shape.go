@@ -22,7 +22,8 @@ type shape struct {
 	elem     *shape // of a slice, array or map
 	elemType reflect.Type
 	isArray  bool
-	length   int // of an array, which ignores further elements
+	length   int  // of an array, which ignores further elements
+	intKeys  bool // of a map that reads its keys as integers, so that 01 would replace 1
 
 	floatBits int // of a float, or of an interface, whose numbers are float64
 }
@@ -84,7 +85,8 @@ func (p *shapePlanner) plan(t reflect.Type) *shape {
 		if s.elemType, s.isArray = t.Elem(), t.Kind() == reflect.Array; s.isArray {
 			s.length = t.Len()
 		}
-		if s.elem = p.plan(t.Elem()); s.elem == nil && !s.isArray {
+		s.intKeys = t.Kind() == reflect.Map && isPlainInteger(t.Key())
+		if s.elem = p.plan(t.Elem()); s.elem == nil && !s.isArray && !s.intKeys {
 			s = nil
 		}
 	case reflect.Float32:
@@ -236,7 +238,7 @@ func (s *shape) knowsAll(b []byte, i, depth int) (end int, ok bool) {
 				}
 			}
 			inner = s.fields[expected].shape
-		} else if s.isArray && expected >= s.length {
+		} else if s.isArray && expected >= s.length || s.intKeys && c.isObject && hasPadding(c.rawName()) {
 			return 0, false
 		}
 		if c.i, ok = inner.knowsAll(b, c.i, depth+1); !ok {
@@ -244,6 +246,15 @@ func (s *shape) knowsAll(b []byte, i, depth int) (end int, ok bool) {
 		}
 	}
 	return c.i, true
+}
+
+func isPlainInteger(t reflect.Type) bool {
+	return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uintptr && !userjson.Unmarshals(reflect.PointerTo(t))
+}
+
+// hasPadding reports whether the text of an integer begins with a sign or a zero that the integer does not keep.
+func hasPadding(text []byte) bool {
+	return len(text) > 1 && (text[0] == '0' || text[0] == '+' || text[0] == '-' && text[1] == '0')
 }
 
 // Describe returns the name of T and the names, types and tags of its fields, at every depth.
