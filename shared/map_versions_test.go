@@ -13,6 +13,7 @@ import (
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/shared"
+	"github.com/distgear/distgear/space"
 )
 
 // The key of the first version of a program, and what later versions make of it.
@@ -247,13 +248,19 @@ func TestMap_MoveThatWouldLoseFieldsIsRefused(t *testing.T) {
 	m, closed := shared.NewMap[string, older](old, "accounts"), shared.NewMap[string, older](old, "closed")
 	v, _, err := m.Load(ctx, "ann")
 	must(t, err)
-	for _, steps := range [][]shared.Step{{m.ThenDelete("ann"), m.ThenStore("eve", v)}, {closed.ThenStore("ann", v), m.ThenDelete("ann")}} {
+	queue, entries := shared.NewQueue[older](old, "leaving", 10), space.New[older](old, "left")
+	for _, steps := range [][]shared.Step{
+		{m.ThenDelete("ann"), m.ThenStore("eve", v)},
+		{closed.ThenStore("ann", v), m.ThenDelete("ann")},
+		{m.ThenDelete("ann"), queue.ThenPut(v)},
+		{entries.ThenWrite(v), m.ThenDelete("ann")},
+	} {
 		if err := shared.Commit(ctx, old, steps...); !errors.Is(err, shared.ErrInvalid) || !strings.Contains(err.Error(), "dropped=Limit") {
 			t.Errorf("got %v", err)
 		}
 	}
 	must(t, shared.Commit(ctx, old, m.ThenDelete("bob"), m.ThenStore("eve", v)))
-	must(t, shared.Commit(ctx, old, m.ThenDelete("ann")))
+	must(t, shared.Commit(ctx, old, m.ThenDelete("ann"), shared.NewQueue[string](old, "notices", 10).ThenPut("ann")))
 }
 
 func TestMap_OmittedFields(t *testing.T) {

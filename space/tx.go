@@ -1,6 +1,8 @@
 package space
 
 import (
+	"reflect"
+
 	"github.com/distgear/distgear/internal/machine/tuples"
 	"github.com/distgear/distgear/internal/node/objects"
 	"github.com/distgear/distgear/shared"
@@ -38,6 +40,7 @@ func (t Tx[T]) Write(v T, opts ...WriteOption) {
 
 	data, err := t.s.entries.append(nil, v, "")
 	_ = t.fail(err)
+	t.tx().NoteAdded(reflect.TypeFor[T]())
 	t.s.impl.WriteIn(t.tx(), data, ttl)
 }
 

@@ -3,6 +3,8 @@ package objects
 import (
 	"context"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
@@ -106,10 +108,23 @@ func (p *mapPart) payloadIn(tx *Tx, e *txEntry) ([]byte, error) {
 	return nil, nil
 }
 
-// A txMove detects a transaction that may move a value to another key, without the fields that its type lacks.
+// A txMove detects a transaction that may move a value to another key or object, without the fields that its type lacks.
 type txMove struct {
 	refusal error // of a deleted value that has such fields
 	stores  bool  // the transaction stores a value of a type that lacks some
+
+	deleted reflect.Type   // of that deleted value
+	added   []reflect.Type // of the items and entries that the transaction adds to queues and spaces
+}
+
+// NoteAdded precedes the addition of a value of the type t to a queue or space. It fails the transaction if that value
+// may be the incomplete copy of one that it deletes from a map.
+func (tx *Tx) NoteAdded(t reflect.Type) {
+	if t == tx.move.deleted {
+		_ = tx.Fail(tx.move.refusal)
+	} else if !slices.Contains(tx.move.added, t) {
+		tx.move.added = append(tx.move.added, t)
+	}
 }
 
 // checkDelete returns an error if a transaction that deletes an entry may be moving its value.
@@ -122,8 +137,9 @@ func (c *valueCodec[V]) checkDelete(tx *Tx, p *mapPart, e *txEntry) error {
 	if _, change := c.codec.Read(earlier); change.DecodeError() == nil && change.Refusal() != nil {
 		tx.move.refusal = fmt.Errorf("%w: the transaction deletes a value of map %q and stores another, as if to move it (embed shared.Unknown for that), but %w",
 			ErrInvalid, c.m.Name, change.Refusal())
+		tx.move.deleted = reflect.TypeFor[V]()
 	}
-	if tx.move.stores {
+	if tx.move.stores || slices.Contains(tx.move.added, tx.move.deleted) {
 		return tx.move.refusal
 	}
 	return nil

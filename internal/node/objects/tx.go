@@ -259,7 +259,7 @@ func (t *Transactions) recycle(tx *Tx) {
 	}
 	tx.steps.reset()
 	tx.ctx, tx.parts, tx.reads, tx.number = nil, nil, 0, 0
-	tx.farReads, tx.unchecked, tx.changes, tx.readsExtra, tx.move = false, false, false, false, txMove{}
+	tx.farReads, tx.unchecked, tx.changes, tx.readsExtra, tx.move = false, false, false, false, txMove{added: tx.move.added[:0]}
 	t.spare.Put(tx)
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 
 	"github.com/distgear/distgear/internal/base/binenc"
@@ -53,6 +54,7 @@ func (q *Queue[T]) txPart(tx *Tx) *queuePart[T] {
 
 // PutIn adds an item at the end in a transaction.
 func (q *Queue[T]) PutIn(tx *Tx, v T) {
+	tx.NoteAdded(reflect.TypeFor[T]())
 	p := q.txPart(tx)
 	if p == nil {
 		return
