@@ -18,7 +18,8 @@ const useStep = "write `out, err := action.Run(ctx, r, distgear.Any(), in)`, or 
 // submitOnce is Submit of a durable task with an ID, and with the context of a durable handler.
 func submitOnce[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[In, Out], in In, id string, opts []TaskOption) (*Future[Out], error) {
 	var f *Future[Out]
-	recorded, err := nodeapi.ChangeOnce(ctx, "executor.Submit", []any{ex.name, id, in}, func(ctx context.Context) (_ []byte, err error) {
+	what := fmt.Sprintf("task %q of executor %q", id, ex.name)
+	recorded, err := nodeapi.ChangeOnce(ctx, "executor.Submit", what, []any{ex.name, id, in}, func(ctx context.Context) (_ []byte, err error) {
 		if f, err = Submit(ctx, ex, a, in, opts...); err != nil {
 			return nil, err
 		}

@@ -17,8 +17,8 @@ type Holder interface {
 	RefuseRepeat(reason string) error
 
 	// ChangeOnce calls change and journals its result, or returns the result that the journal has for kind and identity.
-	// identity has no spaces.
-	ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error)
+	// identity has no spaces. what describes the change for an operator.
+	ChangeOnce(kind, identity, what string, change func() ([]byte, error)) ([]byte, error)
 
 	// WatchError is called with the error of another handler, and returns it as the handler is to get it.
 	WatchError(err error) error

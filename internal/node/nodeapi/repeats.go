@@ -39,8 +39,9 @@ func (*Node) RefuseRepeat(ctx context.Context, method, advice string) error {
 }
 
 // ChangeOnce makes a change with an ID once for all calls of a durable handler, and returns its result to each. method
-// names the change, and identity tells it from others. IsGuarded must be true for ctx, and is false for the context of change.
-func ChangeOnce(ctx context.Context, method string, identity []any, change func(context.Context) ([]byte, error)) ([]byte, error) {
+// names the change, what describes it for an operator, and identity tells it from others. IsGuarded must be true for ctx,
+// and is false for the context of change.
+func ChangeOnce(ctx context.Context, method, what string, identity []any, change func(context.Context) ([]byte, error)) ([]byte, error) {
 	sum := sha256.New()
 	for _, part := range identity {
 		b, err := codec.AppendIdentity(nil, part) // stays the same when the type gains a field
@@ -49,7 +50,7 @@ func ChangeOnce(ctx context.Context, method string, identity []any, change func(
 		}
 		sum.Write(append(b, 0))
 	}
-	return runner.GuardOf(ctx).ChangeOnce(method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), func() ([]byte, error) {
+	return runner.GuardOf(ctx).ChangeOnce(method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), what, func() ([]byte, error) {
 		return change(runner.AllowRepeats(ctx))
 	})
 }

@@ -323,8 +323,8 @@ func (ds *durableState) claimOrPark(x *journal.PlanHistory, m *journal.CurrentPl
 		if _, isChild := parentOf(ds.run.id); isChild { // its parent would not take the result of a fork
 			orFork = ""
 		}
-		return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf(
-			"plan %q has another shape than the journal of run %s says: run the version that made it, or adopt the new shape%s (if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand):\n%s", p.Name, ds.run.id, orFork, diff)})
+		return ds.parkForOtherVersion(fmt.Sprintf(
+			"plan %q has another shape than the journal of run %s says: run the version that made it, or adopt the new shape%s (if this is that version, its handler asks for something else at each call: take times and random numbers from Run.Now and Run.Rand):\n%s", p.Name, ds.run.id, orFork, diff))
 	case err != nil:
 		return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: fmt.Sprintf("%v\n%s", err, diff)})
 	}

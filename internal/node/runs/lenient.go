@@ -165,7 +165,7 @@ func (ds *durableState) markExact() {
 		return
 	case !ds.resumed:
 		ds.markedExact = true
-		ds.unit.Add(journal.FirstRecord())
+		ds.unit.Add(journal.FirstRecord(!ds.mayPassToEarlierRelease()))
 		return
 	case !ds.replay.lenient, !ds.past.WasExact(), slices.ContainsFunc(ds.past.Plans, (*journal.PlanHistory).IsAwaited):
 		return

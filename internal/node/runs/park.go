@@ -25,6 +25,9 @@ func (r *Run) Park(text string) error {
 
 // parkForOtherVersion is Park for a caller that holds Run.mu and calls cancelIfStopped after unlocking.
 func (ds *durableState) parkForOtherVersion(text string) error {
+	if ds.replay.running {
+		text = journal.WithDoubt(text, ds.doubtAboutChanges())
+	}
 	return ds.releaseLease(&journal.Release{Reason: journal.Parked, OtherVersion: true, Text: text})
 }
 

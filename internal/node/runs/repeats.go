@@ -4,8 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/membership/members"
+	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
@@ -53,8 +58,9 @@ func (r *Run) reportRefusal(e *runEnd) {
 }
 
 // ChangeOnce implements runner.Holder. It locks the run.
-func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte, error)) ([]byte, error) {
-	recorded, ok, err := ds.claimChange(kind, identity)
+func (ds *durableState) ChangeOnce(kind, identity, what string, change func() ([]byte, error)) ([]byte, error) {
+	c := journal.Change{Kind: kind, Identity: identity, What: fault.Clip(what)}
+	recorded, ok, err := ds.claimChange(c)
 	switch {
 	case errors.Is(err, errEnded):
 		return change()
@@ -78,7 +84,7 @@ func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte,
 
 	ds.run.mu.Lock()
 	if ds.stopErr == nil {
-		ds.unit.Add(journal.ChangeRecord(kind, identity, recorded))
+		ds.unit.Add(c.Record(recorded))
 		ds.flushSoon()
 	}
 	ds.run.mu.Unlock()
@@ -89,20 +95,50 @@ func (ds *durableState) ChangeOnce(kind, identity string, change func() ([]byte,
 }
 
 // claimChange returns the recorded result of a change, and reports whether there is one. It locks the run.
-func (ds *durableState) claimChange(kind, identity string) (recorded []byte, ok bool, err error) {
+func (ds *durableState) claimChange(c journal.Change) (recorded []byte, ok bool, err error) {
 	ds.run.mu.Lock()
 	defer ds.run.mu.Unlock()
-	if recorded, ok = ds.past.ClaimChange(kind, identity); ok {
+	if recorded, ok = ds.past.ClaimChange(c); ok {
 		return recorded, true, ds.stopErr
 	}
-	if !ds.past.HasUnclaimedChange(kind) {
+	if ds.past.MayLackRecord(c) {
 		if !ds.replay.running {
 			ds.checkSentinels()
 		}
 		return nil, false, ds.stopErr
 	}
 
-	// It may be a recorded change with another ID or value, so the handler has to show first that it fits the journal.
-	ds.replay.awaitOver(&blockedCall{kind: journal.RaisedCall, keys: []string{kind}, input: []byte(identity)})
+	// It may take the place of a recorded call, so the handler has to show first that it fits the journal.
+	ds.replay.awaitOver(&blockedCall{kind: journal.RaisedCall, keys: []string{c.What}, input: []byte(c.Identity)})
 	return nil, false, ds.stopErr
+}
+
+// mayPassToEarlierRelease reports whether a node of release 0.5.0 handles the run's event. Such a node announces no traits.
+func (ds *durableState) mayPassToEarlierRelease() bool {
+	host, event := ds.run.host, ds.run.event
+	if host.Rivals == nil {
+		return false
+	}
+
+	rivals, _ := host.Rivals(event)
+	return slices.ContainsFunc(rivals, func(m *members.Member) bool {
+		return transport.ID(m.Life) != host.Here.Life && !slices.ContainsFunc(m.Kinds, members.IsTraits) && m.Handles(event)
+	})
+}
+
+// doubtAboutChanges names the recorded changes that a handler which differs has skipped, or returns "". The handler need
+// not make them, but it may now do the same by a call of its run.
+func (ds *durableState) doubtAboutChanges() string {
+	before := journal.Position(math.MaxInt)
+	if c := ds.replay.firstMissing(); c != nil {
+		before = c.Begin
+	}
+	skipped := ds.past.SkippedChanges(before)
+	if len(skipped) == 0 {
+		return ""
+	}
+	if more := len(skipped) - maxNamedSteps; more > 0 {
+		skipped = append(skipped[:maxNamedSteps], fmt.Sprintf("%d more", more))
+	}
+	return "the handler has skipped what it did before, and may repeat it in another way: " + strings.Join(skipped, ", ")
 }

@@ -278,6 +278,9 @@ func (p *replay) park(blocked []*blockedCall, missing []*journal.Call) {
 // doubtAboutMissing says what an adoption may repeat or pass over if the handler has left out some calls.
 func doubtAboutMissing(missing []*journal.Call) string {
 	for _, c := range missing {
+		if c.Kind == journal.RaisedCall {
+			return fmt.Sprintf("it has raised %s, and the handler may repeat that in another way", c.Key)
+		}
 		if c.Kind != journal.PlanCall {
 			continue
 		}

@@ -202,7 +202,7 @@ func (h *History) addMark(name string, v []byte) bool {
 			h.parkedFor, h.loosenedAt = nil, 0
 		}
 		h.marked, h.lenient, h.isBeingAdopted = true, false, false
-		h.refusesRepeats = h.refusesRepeats || string(v) == refusalMark
+		h.firstMark = cmp.Or(h.firstMark, string(v))
 	case LenientValue:
 		h.lenient, h.isBeingAdopted = true, string(v) == adoptionMark
 		h.forgetKept()

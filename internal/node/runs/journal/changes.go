@@ -7,15 +7,23 @@ import "strings"
 // writes nor reads them.
 const changeValue = "changed by "
 
-// refusalMark is the content of the ExactValue record of a journal whose handler was refused all other changes outside
-// its run.
-const refusalMark = "r" // each journal has it
+// The contents of the ExactValue record that begins a journal. Each journal has one, so they are short.
+const (
+	refusalMark    = "r" // the handler was refused all other changes outside its run
+	allChangesMark = "c" // likewise, and no node of release 0.5.0 could get the run
+)
 
-// FirstRecord returns the record that marks a new journal.
-func FirstRecord() *Record { return &Record{Kind: Value, Name: ExactValue, Input: []byte(refusalMark)} }
+// FirstRecord returns the record that marks a new journal. hasAllChanges says that each owner will record the changes.
+func FirstRecord(hasAllChanges bool) *Record {
+	mark := refusalMark
+	if hasAllChanges {
+		mark = allChangesMark
+	}
+	return &Record{Kind: Value, Name: ExactValue, Input: []byte(mark)}
+}
 
 // RefusesRepeats reports whether the journal has begun with FirstRecord.
-func (h *History) RefusesRepeats() bool { return h.refusesRepeats }
+func (h *History) RefusesRepeats() bool { return h.firstMark != "" }
 
 // The first byte of the recorded result of a change.
 const (
@@ -27,33 +35,65 @@ func isSucceededChange(r *Record) bool {
 	return strings.HasPrefix(r.Name, changeValue) && len(r.Input) > 0 && r.Input[0] == ChangeSucceeded
 }
 
-// ChangeRecord returns the record of a change. identity has no spaces.
-func ChangeRecord(kind, identity string, result []byte) *Record {
-	return &Record{Kind: Value, Name: changeValue + identity + " " + kind, Input: result}
+// A Change is a change with an ID.
+type Change struct {
+	Kind     string // the method that makes it
+	Identity string // tells it from others of its kind; it has no spaces
+	What     string // describes it for an operator, without an article
+}
+
+func (c Change) key() string { return changeValue + c.Identity + " " + c.Kind }
+
+// Record returns the record of the change.
+func (c Change) Record(result []byte) *Record {
+	return &Record{Kind: Value, Name: c.key() + "\n" + c.What, Input: result}
+}
+
+// madeChange is a recorded change that has succeeded.
+type madeChange struct {
+	key, what string
+	at        Position
 }
 
 // ClaimChange consumes the next recorded result of a change. It returns false if none is left.
-func (h *History) ClaimChange(kind, identity string) ([]byte, bool) {
-	result, ok := h.Value(changeValue + identity + " " + kind)
+func (h *History) ClaimChange(c Change) ([]byte, bool) {
+	result, ok := h.Value(c.key())
 	if ok {
-		h.unclaimedChanges[kind]--
+		h.unclaimedChanges[c.Kind]--
 	}
 	return result, ok
 }
 
-// HasUnclaimedChange reports whether the handler has yet to make a recorded change of a kind.
-func (h *History) HasUnclaimedChange(kind string) bool { return h.unclaimedChanges[kind] > 0 }
+// MayLackRecord reports whether a change without a record may have been made under an owner of release 0.5.0. While a
+// recorded change of its kind is left, it is more likely that one with another ID or value.
+func (h *History) MayLackRecord(c Change) bool {
+	return h.firstMark != allChangesMark && h.unclaimedChanges[c.Kind] == 0
+}
 
-// countChange counts a Value record if it is that of a change.
-func (h *History) countChange(name string) {
-	rest, ok := strings.CutPrefix(name, changeValue)
-	if !ok {
-		return
+// SkippedChanges describes the changes before a position that have succeeded, and that the handler has not made again.
+func (h *History) SkippedChanges(before Position) (skipped []string) {
+	for _, c := range h.madeChanges {
+		if c.at < before && len(h.values[c.key]) > 0 {
+			skipped = append(skipped, "the "+c.what)
+		}
+	}
+	return skipped
+}
+
+// addChange notes a Value record if it is that of a change. It returns the name under which the value is filed.
+func (h *History) addChange(name string, result []byte) string {
+	if !strings.HasPrefix(name, changeValue) {
+		return name
 	}
 
+	key, what, _ := strings.Cut(name, "\n")
+	_, kind, _ := strings.Cut(key[len(changeValue):], " ")
 	if h.unclaimedChanges == nil {
 		h.unclaimedChanges = map[string]int{}
 	}
-	_, kind, _ := strings.Cut(rest, " ")
 	h.unclaimedChanges[kind]++
+	if len(result) > 0 && result[0] == ChangeSucceeded {
+		h.madeChanges = append(h.madeChanges, madeChange{key: key, what: what, at: h.Last})
+	}
+	return key
 }

@@ -12,8 +12,11 @@ const doubtMark = "\nbefore you adopt the run: "
 
 // WithDoubt adds to the reason why a run is parked what harm its adoption may do. doubt may be empty.
 func WithDoubt(reason, doubt string) string {
-	if doubt == "" {
+	switch {
+	case doubt == "":
 		return reason
+	case DoubtIn(reason) != "":
+		return reason + "; " + doubt
 	}
 	return reason + doubtMark + doubt
 }

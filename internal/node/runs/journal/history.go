@@ -36,12 +36,13 @@ type History struct {
 
 	openWaits        map[string]*openWait // by their joined names
 	unclaimedChanges map[string]int       // by kind
+	madeChanges      []madeChange
 
 	parkedForChange Position // of the latest record that parks the run because its handler differs
 	loosenedAt      Position // of the record that has made the journal lenient, while it is
 	parkedFor       [][]byte // the reasons why the run was parked since the journal last became exact
 	isBeingAdopted  bool
-	refusesRepeats  bool
+	firstMark       string // the content of FirstRecord, if the journal has that
 
 	retriedAt int64 // see RetriedAt
 

@@ -127,7 +127,7 @@ func (h *History) addValue(name string, v []byte) {
 	}
 
 	h.endRaise(name)
-	h.countChange(name)
+	name = h.addChange(name, v)
 	if h.values == nil {
 		h.values = map[string][][]byte{}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/geartest"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
@@ -46,6 +47,7 @@ func newDeploy(t *testing.T, start testcluster.Starter, script string) *deploy {
 	d.script.Store(script)
 	note, charge, verify := noting(&d.world), d.action("charge"), d.action("verify")
 	note.Retain = 0
+	jobs := executor.Config{Durable: true}.New(d.n, "jobs")
 
 	// The bank has charged, but the answer is lost.
 	var answers atomic.Bool
@@ -64,6 +66,10 @@ func newDeploy(t *testing.T, start testcluster.Starter, script string) *deploy {
 		case "note":
 			_, err := note.RaiseFrom(ctx, r, in)
 			return "", err
+		case "id":
+			return "", lastOf(note.Raise(ctx, d.n, in, distgear.ID("id-"+in)))
+		case "submit":
+			return "", lastOf(executor.Submit(ctx, jobs, charge, in, executor.ID("id-"+in)))
 		case "child":
 			return note.Run(ctx, r, distgear.Any(), in)
 		case "charge":

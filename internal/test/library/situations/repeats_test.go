@@ -395,6 +395,75 @@ func TestRepeats_AnIDThatVariesParksTheRun(t *testing.T) {
 	}, note, e)
 }
 
+func TestRepeats_ANewChangeWithAnIDWaitsForTheReplay(t *testing.T) {
+	for _, c := range []struct{ before, after, reason string }{
+		{"note:a wait", "id:a wait", "it has raised note, and the handler may repeat that"},
+		{"charge:a wait", "submit:a wait", `it asks for the task "id-a" of executor "jobs"`},
+		{"charge:a wait", "id:x charge:a wait", `it asks for the raise of note with the ID "id-x"`},
+		{"charge:a wait", "charge:a submit:x wait", `it asks for the task "id-x" of executor "jobs"`},
+		{"id:a wait", "note:a wait", `repeat it in another way: the raise of note with the ID "id-a"`},
+		{"submit:a wait", "charge:a wait", `repeat it in another way: the task "id-a" of executor "jobs"`},
+		{"submit:a verify:b wait", "charge:a verify:b wait", `repeat it in another way: the task "id-a" of executor "jobs"`},
+	} {
+		t.Run(c.before+" to "+c.after, func(t *testing.T) {
+			deployed(t, c.before, func(d *deploy) {
+				effects := d.list()
+				d.resume(c.after)
+				wantParked(d.t, d.n, "r", c.reason)
+				d.want(d.t, effects...)
+				if strings.Contains(c.after, "submit") {
+					_, err := executor.Find[string](d.t.Context(), executor.Config{Durable: true}.New(d.n, "jobs"), "id-x")
+					must.Equal(d.t, "the task is found", err == nil, false)
+				}
+			})
+		})
+	}
+}
+
+// An owner of release 0.5.0 records no changes, as if their context were Repeatable, and announces no traits.
+func TestRepeats_AChangeThatAnEarlierReleaseHasMadeParksNothing(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		var w world
+		var isUpgraded atomic.Bool
+		note := noting(&w)
+		note.Retain = 0
+		e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+			change := ctx
+			if !isUpgraded.Load() {
+				change = distgear.Repeatable(ctx)
+			}
+			if _, err := note.Raise(change, r.Node(), "x", distgear.ID("x")); err != nil {
+				return "", err
+			}
+			return "done", r.Sleep(ctx, time.Minute)
+		})
+
+		n := network.StartHub("hub", 0)
+		network.JoinHub(n, "new", note, e)
+		old := network.JoinHub(n, "old")
+		nodeapi.Of(old).AddOffer(e.Name)
+		nodeapi.Of(old).AnnounceKinds()
+		time.Sleep(10 * time.Second)
+		f := must.Raise(t, n, e, "")
+		time.Sleep(10 * time.Second)
+		must.OK(t, old.Leave(t.Context()))
+		isUpgraded.Store(true)
+		time.Sleep(2 * time.Minute)
+
+		wantState(t, n, f.ID(), record.OK)
+		w.want(t, "x")
+	})
+}
+
+func TestRepeats_AnAdoptionMakesANewChangeOnce(t *testing.T) {
+	deployed(t, "charge:a wait", func(d *deploy) {
+		d.resume("id:x charge:a wait wait")
+		d.adopt("r", differs)
+		d.resume("id:x charge:a wait wait")
+		d.wantEnd("r", "a", "charge a", "x")
+	})
+}
+
 // The hub forgets the ID, and other work gets it before the handler is called again.
 func TestRepeats_AReplayDoesNotWaitForOtherWorkWithTheID(t *testing.T) {
 	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
