@@ -4,12 +4,16 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/runner"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/objects"
 )
 
@@ -37,6 +41,7 @@ type Once struct{ state *onceState }
 type onceState struct {
 	*objects.Base // the counter
 	lock          *Mutex
+	name          string
 
 	mu     sync.Mutex
 	done   bool   // the node knows that the action is done
@@ -49,7 +54,7 @@ func NewOnce(n *distgear.Node, name string) *Once {
 	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: onceCounter}
 
 	return &Once{objects.Share(h, id, func() *onceState {
-		o := &onceState{lock: lock}
+		o := &onceState{lock: lock, name: name}
 		o.Base = objects.NewBase(h, id, o)
 		return o
 	}).(*onceState)}
@@ -76,8 +81,28 @@ func lockOfOnce(name string) string {
 // leaving, the action is done: Do then waits up to a second for the hub to record that.
 //
 // If f calls Do of the same Once with its context, it gets ErrHeld.
+//
+// In the handler of a durable event, the run records the result of Do, and a replay
+// gets it without calling f. An error then matches as that of a step does. f may make
+// any change with its context, but a call of the Run parks the run.
 func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
 	s := o.state
+	if !s.Node.IsGuarded(ctx) {
+		return s.callUnlessDone(ctx, f)
+	}
+
+	what := fmt.Sprintf("Do of the Once %q", s.name)
+	_, err := nodeapi.ChangeOnce(ctx, "Once.Do", what, []any{s.name}, func(ctx context.Context) ([]byte, error) {
+		if err := s.callUnlessDone(ctx, f); err != nil {
+			return nil, fault.FromWire(fault.Report(err).Error) // as a replay gets it
+		}
+		return nil, nil
+	})
+	return runner.WatchError(ctx, err)
+}
+
+// callUnlessDone is Do without a journal.
+func (s *onceState) callUnlessDone(ctx context.Context, f func(context.Context) error) error {
 	if done, err := s.isDone(ctx); done || err != nil {
 		return err
 	}
@@ -86,7 +111,7 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
 		if done, err := s.isDone(ctx); done || err != nil {
 			return err
 		}
-		if err := f(distgear.Repeatable(ctx)); err != nil { // no replay of a durable handler repeats it
+		if err := f(ctx); err != nil {
 			return err
 		}
 		return s.markDone(ctx)

@@ -18,7 +18,7 @@ type Holder interface {
 
 	// ChangeOnce calls change and journals its result, or returns the result that the journal has for kind and identity.
 	// identity has no spaces. what describes the change for an operator.
-	ChangeOnce(kind, identity, what string, change func() ([]byte, error)) ([]byte, error)
+	ChangeOnce(ctx context.Context, kind, identity, what string, change func(context.Context) ([]byte, error)) ([]byte, error)
 
 	// WatchError is called with the error of another handler, and returns it as the handler is to get it.
 	WatchError(err error) error

@@ -50,9 +50,7 @@ func ChangeOnce(ctx context.Context, method, what string, identity []any, change
 		}
 		sum.Write(append(b, 0))
 	}
-	return runner.GuardOf(ctx).ChangeOnce(method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), what, func() ([]byte, error) {
-		return change(runner.AllowRepeats(ctx))
-	})
+	return runner.GuardOf(ctx).ChangeOnce(runner.AllowRepeats(ctx), method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), what, change)
 }
 
 // BeforeEffect is runner.BeforeEffect.

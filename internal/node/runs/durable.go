@@ -46,6 +46,7 @@ type durableState struct {
 	hasMisfit      bool                // the handler has read a value that does not fit its type
 	refusal        error               // the first change that the handler of a cancelled run was refused
 	refused        map[string]refusals // by goroutine; see enterCall
+	changers       []string            // the goroutines in callChange
 	flushTimer     *time.Timer         // see flushSoon; nil unless it runs
 
 	latestCalls map[string]journal.Position // by goroutine; see noteCallAt

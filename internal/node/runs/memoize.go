@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"math/rand/v2"
@@ -20,6 +21,8 @@ func (r *Run) memoize(key string, compute func() []byte) []byte {
 	if ds == nil {
 		return compute()
 	}
+
+	_ = ds.refuseWithinChange(context.Background()) // the run is parked, and the handler's next call fails
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

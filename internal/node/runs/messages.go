@@ -54,7 +54,7 @@ func (r *Run) AwaitMessage(ctx context.Context, q SignalQuery) (Message, error) 
 	}
 
 	isCancelled := errors.Is(ctx.Err(), context.Canceled) // Err may call a drive's hook, which locks the run
-	if err := ds.enterCall(); err != nil {
+	if err := ds.enterCall(ctx); err != nil {
 		return Message{}, err
 	}
 

@@ -49,7 +49,7 @@ func (r *Run) Raise(ctx context.Context, x *Raise) (record.RunID, error) {
 func (ds *durableState) raise(ctx context.Context, x *Raise) (record.RunID, error) {
 	ended := contextError(ctx) // Err may call a drive's hook, which locks the run
 
-	if err := ds.enterCall(); err != nil {
+	if err := ds.enterCall(ctx); err != nil {
 		return "", err
 	}
 	defer ds.run.mu.Unlock()

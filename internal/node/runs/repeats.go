@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -58,12 +59,12 @@ func (r *Run) reportRefusal(e *runEnd) {
 }
 
 // ChangeOnce implements runner.Holder. It locks the run.
-func (ds *durableState) ChangeOnce(kind, identity, what string, change func() ([]byte, error)) ([]byte, error) {
+func (ds *durableState) ChangeOnce(ctx context.Context, kind, identity, what string, change func(context.Context) ([]byte, error)) ([]byte, error) {
 	c := journal.Change{Kind: kind, Identity: identity, What: fault.Clip(what)}
 	recorded, ok, err := ds.claimChange(c)
 	switch {
 	case errors.Is(err, errEnded):
-		return change()
+		return change(ctx)
 	case err != nil:
 		return nil, ds.cancelIfStopped()
 	case ok && len(recorded) > 0 && recorded[0] == journal.ChangeSucceeded:
@@ -76,7 +77,7 @@ func (ds *durableState) ChangeOnce(kind, identity, what string, change func() ([
 	if err := ds.BeforeEffect(); err != nil {
 		return nil, err
 	}
-	result, err := change()
+	result, err := ds.callChange(ctx, change)
 	recorded = append([]byte{journal.ChangeSucceeded}, result...)
 	if err != nil {
 		recorded = wire.AppendError([]byte{journal.ChangeFailed}, fault.Report(err).Error)
@@ -92,6 +93,40 @@ func (ds *durableState) ChangeOnce(kind, identity, what string, change func() ([
 		return nil, stopped
 	}
 	return result, err
+}
+
+// changeKey is the context key of the durableState for whose handler a change is being made.
+type changeKey struct{}
+
+// callChange calls change so that refuseWithinChange recognizes its context and its goroutine. It locks the run.
+func (ds *durableState) callChange(ctx context.Context, change func(context.Context) ([]byte, error)) ([]byte, error) {
+	goroutine := goroutineID()
+	ds.run.mu.Lock()
+	ds.changers = append(ds.changers, goroutine)
+	ds.run.mu.Unlock()
+
+	defer func() {
+		ds.run.mu.Lock()
+		defer ds.run.mu.Unlock()
+		i := slices.Index(ds.changers, goroutine)
+		ds.changers = slices.Delete(ds.changers, i, i+1)
+	}()
+	return change(context.WithValue(ctx, changeKey{}, ds))
+}
+
+// refuseWithinChange refuses a call of the run from within a change, because a replay skips the change and would miss
+// the call. Only Once.Do runs a program's code as a change. refuseWithinChange locks the run.
+func (ds *durableState) refuseWithinChange(ctx context.Context) error {
+	ds.run.mu.Lock()
+	isChanging := len(ds.changers) > 0
+	isChanger := isChanging && slices.Contains(ds.changers, goroutineID())
+	ds.run.mu.Unlock()
+
+	if !isChanging || !isChanger && ctx.Value(changeKey{}) != ds {
+		return nil
+	}
+	return ds.RefuseRepeat("the function of Once.Do calls its Run, but no replay calls that function again: " +
+		"write `out, err := action.Call(ctx, r.Node(), distgear.Any(), in)` for a step, and move any other call of the Run out of the function")
 }
 
 // claimChange returns the recorded result of a change, and reports whether there is one. It locks the run.

@@ -107,7 +107,7 @@ func (r *Run) Do(ctx context.Context, h *Host, p *Plan) *Failure {
 	if ds := r.durable; ds == nil {
 		r.mu.Lock()
 	} else {
-		err := ds.enterCall()
+		err := ds.enterCall(ctx)
 		if err != nil {
 			return &Failure{Plan: p.Name, Rollback: p.Rollback, Err: err}
 		}

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"bytes"
+	"context"
 	"runtime"
 	"runtime/debug"
 	"time"
@@ -21,9 +22,13 @@ type refusals struct {
 	since time.Time
 }
 
-// enterCall locks the run for a call of the handler. If this node has stopped, it leaves the run unlocked and returns
-// the reason, or ends the calling goroutine.
-func (ds *durableState) enterCall() error {
+// enterCall locks the run for a call of the handler. If this node has stopped or the call is refused, it leaves the run
+// unlocked and returns the reason, or ends the calling goroutine.
+func (ds *durableState) enterCall(ctx context.Context) error {
+	if err := ds.refuseWithinChange(ctx); err != nil {
+		return err
+	}
+
 	r := ds.run
 	r.mu.Lock()
 	if ds.stopErr == nil {

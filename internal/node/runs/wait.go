@@ -77,7 +77,7 @@ func sleepHere(ctx context.Context, d time.Duration) error {
 // sleep sleeps until the recorded end of the call with a key or, if the call is new, until end(now). wanted is the
 // time of a SleepUntil, or zero. sleep locks the run itself.
 func (ds *durableState) sleep(ctx context.Context, key string, wanted time.Time, end func(now time.Time) time.Time) error {
-	if err := ds.enterCall(); err != nil {
+	if err := ds.enterCall(ctx); err != nil {
 		return err
 	}
 

@@ -298,6 +298,8 @@ func keepsValue(r *Record, afterFailure, atEnd bool) bool {
 		return true
 	case isSucceededChange(r): // the hub may have forgotten its ID
 		return true
+	case strings.HasPrefix(name, changeValue): // its error may have caused the failure
+		return !afterFailure && !atEnd
 	case strings.HasPrefix(name, RaisedValue): // its call may have begun before the failure
 		return true
 	case strings.HasPrefix(name, NoSignal), strings.HasPrefix(name, sleepPrefix), strings.HasPrefix(name, NotRaisedValue): // a wait or a raise that was given up may have caused the failure

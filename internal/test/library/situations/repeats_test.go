@@ -54,7 +54,7 @@ func wantRefusal(t *testing.T, f *distgear.Future[string], what string) {
 
 // harmlessCalls has the functions of api.txt that a durable handler may call with its context, by the reason.
 var harmlessCalls = map[string]string{
-	"the run journals it": `distgear.Action.Run distgear.Event.Run distgear.Event.RaiseFrom distgear.Run.* distgear.Node.CancelRun distgear.Node.TerminateRun`,
+	"the run journals it": `distgear.Action.Run distgear.Event.Run distgear.Event.RaiseFrom distgear.Run.* distgear.Node.CancelRun distgear.Node.TerminateRun shared.Once.Do`,
 	"it only reads or waits": `distgear.Event.Find distgear.Future.Wait distgear.Node.CheckInput distgear.Node.CheckSignal distgear.Node.EncryptionKeys
 		distgear.Node.FindRun distgear.Node.Members distgear.Node.Pauses distgear.Node.Ready distgear.Node.SearchRuns distgear.Node.Watch distgear.Node.WatchRun
 		blackboard.Board.Snapshot blackboard.Board.Trace blackboard.Board.View blackboard.Board.Wait blackboard.Board.Why blackboard.List
@@ -562,4 +562,80 @@ func TestRepeats_ARetryRepeatsNoChangeAfterTheFailure(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.want(t, "sorry")
 	}, note, broken, e)
+}
+
+func TestRepeats_AFailedOnceIsNotRepeated(t *testing.T) {
+	var w world
+	charge := w.action("charge")
+	e := raiser(func(ctx context.Context, r *distgear.Run) error {
+		err := shared.NewOnce(r.Node(), "welcome").Do(ctx, func(ctx context.Context) error {
+			return errors.Join(lastOf(charge.Call(ctx, r.Node(), distgear.Any(), "x")), errGivenUp)
+		})
+		must.Fail(t, err, errGivenUp)
+		return nil
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		wantResult(t, must.Raise(t, n, e, "x"), "x")
+		w.want(t, "charge x")
+	}, charge, e)
+}
+
+func TestRepeats_ARetryCallsAFailedOnceAgain(t *testing.T) {
+	var isFixed atomic.Bool
+	e := flow(func(ctx context.Context, r *distgear.Run) (string, error) {
+		return "done", shared.NewOnce(r.Node(), "schema").Do(ctx, func(context.Context) error {
+			if !isFixed.Load() {
+				return errGivenUp
+			}
+			return nil
+		})
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		f := must.Raise(t, n, e, "")
+		must.Fail(t, lastOf(f.Wait(t.Context())), errGivenUp)
+		isFixed.Store(true)
+		must.OK(t, n.RetryRun(t.Context(), f.ID()))
+		settle()
+		wantState(t, n, f.ID(), record.OK)
+	}, e)
+}
+
+func TestRepeats_ACallOfTheRunWithinAOnceIsRefused(t *testing.T) {
+	var w world
+	charge := w.action("charge")
+	e := &distgear.Event[string, string]{Name: "careless", Durable: true, On: func(outer context.Context, r *distgear.Run, call string) (string, error) {
+		return "done", shared.NewOnce(r.Node(), call).Do(outer, func(ctx context.Context) error {
+			switch call {
+			case "a step":
+				return lastOf(charge.Run(ctx, r, distgear.Any(), "x"))
+			case "a sleep with the handler's context":
+				return r.Sleep(outer, time.Second)
+			case "a wait in another goroutine":
+				return lastOf(r.First(ctx, func(ctx context.Context) error { return lastOf(r.Receive(ctx, "go")) }))
+			}
+			r.Now()
+			return ctx.Err()
+		})
+	}}
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		for _, call := range []string{"a step", "a sleep with the handler's context", "a wait in another goroutine", "the time"} {
+			wantParkedFor(t, n, must.Raise(t, n, e, call).ID(), "the function of Once.Do calls its Run", "action.Call(")
+		}
+		w.want(t)
+	}, charge, e)
+}
+
+func TestRepeats_AStepMayRunBesideAOnce(t *testing.T) {
+	e := raiser(func(ctx context.Context, r *distgear.Run) error {
+		once := make(chan error, 1) // the goroutine never blocks
+		go func() {
+			once <- shared.NewOnce(r.Node(), "schema").Do(ctx, func(ctx context.Context) error { return work(ctx, 5*time.Second) })
+		}()
+		return errors.Join(lastOf(slow.Run(ctx, r, distgear.Any(), "1s")), lastOf(slow.Run(ctx, r, distgear.Any(), "2s")), <-once)
+	})
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) { wantResult(t, must.Raise(t, n, e, "x"), "x") }, slow, e)
 }
