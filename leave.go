@@ -49,7 +49,8 @@ const (
 // The durable runs of a node that is alone and works [InMemory] end with it.
 // Leave then waits for those that have begun, even through a [Run.Sleep] of any length, so pass a ctx
 // with a deadline. It does not wait for delayed raises or for runs that wait for a signal or an
-// approval: these are dropped. With a Dir, unfinished durable runs resume at the next start.
+// approval: these are dropped. Schedules end without an error, so declare them at each start. With a
+// Dir, unfinished durable runs resume at the next start.
 func (n *Node) Leave(ctx context.Context) error {
 	n.mu.Lock()
 	if n.leaving {

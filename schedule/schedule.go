@@ -11,7 +11,8 @@
 // Each due time has one run, whose ID is name@time, with the time in milliseconds since 1970. Runs
 // may overlap, unless the schedule has a policy for [Overlap].
 // Schedules are stored in the ledger, and survive the loss of nodes and hubs as runs do. If the
-// node is alone and has no [distgear.Config.Dir], they end with the process.
+// node is alone and works [distgear.InMemory], they end with the process, and [distgear.Node.Leave]
+// does not report that.
 //
 // A schedule advances while a node handles its event; other times count as [Missed]. The nodes that
 // raise or handle durable events compute the due times, each from its host's time zone database or

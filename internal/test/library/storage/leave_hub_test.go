@@ -8,11 +8,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/schedule"
 	"github.com/distgear/distgear/shared"
 )
 
@@ -46,6 +48,16 @@ func TestLeave_ReportsTheContentOfAnUnstoredHub(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestLeave_DoesNotReportASchedule(t *testing.T) {
+	testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+		ctx := network.Context()
+		n := join(ctx, t, distgear.Config{Dir: distgear.InMemory})
+		must.OK(t, schedule.EveryWith(ctx, n, "nightly", "@daily", order, "all", schedule.Config{}))
+		time.Sleep(time.Minute)
+		must.OK(t, n.Leave(ctx))
+	})
 }
 
 // hostThree starts three nodes that host hubs, on directories in parent unless that is empty.
