@@ -176,7 +176,11 @@ func describePage(p *proto.Page) string {
 	}
 
 	for i := range p.Objects {
-		if o := &p.Objects[i]; hasLastingData(o) {
+		switch o := &p.Objects[i]; {
+		case !hasLastingData(o):
+		case o.Kind == proto.KindCounter.String() && o.Param == proto.OnceCounter:
+			return fmt.Sprintf("the Once %q", o.Name)
+		default:
 			return fmt.Sprintf("the %s %q", o.Kind, o.Name)
 		}
 	}

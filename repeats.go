@@ -31,14 +31,20 @@ func Repeatable(ctx context.Context) context.Context { return runner.AllowRepeat
 const (
 	useActionRun = "write `out, err := action.Run(ctx, r, distgear.Any(), in)`"
 	useRaiseFrom = "write `id, err := event.RaiseFrom(ctx, r, in)`, or `out, err := event.Run(ctx, r, distgear.Any(), in)` to wait for it"
+	useEventRun  = "write `out, err := event.Run(ctx, r, distgear.Any(), in)`, or add `Durable: true` to the event and write `id, err := event.RaiseFrom(ctx, r, in)`"
 	useSignalID  = "give the signal an ID, as in `distgear.Signal{Name: name, Value: v, ID: string(r.ID()) + \"-1\"}`"
 )
 
 // raiseOnce is Raise with the context of a durable handler. wanted is the ID in opts, if any.
 func (e *Event[In, Out]) raiseOnce(ctx context.Context, n *Node, in In, wanted string, opts []RaiseOption) (*Future[Out], error) {
 	signal, at := findSignal(opts)
-	if wanted == "" || at >= 0 && signal.ID == "" || !e.Durable && !n.isDurable(e.Name) {
-		if err := n.api.RefuseRepeat(ctx, "Event.Raise", useRaiseFrom); err != nil {
+	isDurable := e.Durable || n.isDurable(e.Name)
+	if wanted == "" || at >= 0 && signal.ID == "" || !isDurable {
+		advice := useRaiseFrom
+		if !isDurable {
+			advice = useEventRun
+		}
+		if err := n.api.RefuseRepeat(ctx, "Event.Raise", advice); err != nil {
 			return nil, err
 		}
 		return e.Raise(Repeatable(ctx), n, in, opts...)

@@ -1,11 +1,13 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/distgear/distgear"
@@ -77,11 +79,12 @@ func Every[In, Out any](ctx context.Context, ex *Executor, name ScheduleID, when
 		return err
 	}
 
-	if err := checkAccepting(ctx, ex); err != nil {
+	// The advice of checkAccepting would not do for a schedule, so it comes second.
+	d, err := ex.durableQueue("a schedule")
+	if err := cmp.Or(ex.configErr, err); err != nil {
 		return err
 	}
-	d, err := ex.durableQueue("a schedule")
-	if err != nil {
+	if err := checkAccepting(ctx, ex); err != nil {
 		return err
 	}
 
@@ -245,9 +248,12 @@ func (e *core) durableQueue(feature string) (*tasks.DurableQueue, error) {
 		return d, nil
 	}
 
-	why := "set Config.Dir or Config.Hub, since nothing else outlives the process"
+	var remedies []string
 	if !e.cfg.Durable {
-		why = "set Durable in its Config"
+		remedies = append(remedies, "add `Durable: true` to its Config")
 	}
-	return nil, fmt.Errorf("%w: executor %q: %s needs a durable executor in a cluster: %s", distgear.ErrInvalid, e.name, feature, why)
+	if e.api.Ledger.Alone() {
+		remedies = append(remedies, `set DISTGEAR_DIR=data or add Dir: "data" to the distgear.Config, unless the process is to join a hub`)
+	}
+	return nil, fmt.Errorf("%w: executor %q: %s needs a durable executor, and a directory or a hub: %s", distgear.ErrInvalid, e.name, feature, strings.Join(remedies, "; "))
 }

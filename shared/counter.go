@@ -22,16 +22,9 @@ import (
 // value stays when the nodes that changed it are lost.
 type Counter struct{ base *objects.Base }
 
-// The ledger keeps a Counter and the mark of a Once as the same kind of object.
-// Its parameter says which of them a name belongs to.
-const (
-	plainCounter = iota
-	onceCounter
-)
-
 // NewCounter returns the counter with the given name. It does no I/O.
 func NewCounter(n *distgear.Node, name string) *Counter {
-	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: plainCounter}
+	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: proto.PlainCounter}
 	return &Counter{objects.Get(host(n), id, nil)}
 }
 

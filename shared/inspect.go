@@ -190,7 +190,7 @@ func Objects(ctx context.Context, n *distgear.Node, prefix string) iter.Seq2[Obj
 						continue
 					}
 				case proto.KindCounter.String():
-					if o.Param == onceCounter {
+					if o.Param == proto.OnceCounter {
 						o.Kind, o.Param, o.Waiting = kindOnce, 0, waitForOnce[lockOfOnce(o.Name)]
 					}
 				}

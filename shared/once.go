@@ -51,7 +51,7 @@ type onceState struct {
 // NewOnce returns the Once with the given name. It does no I/O.
 func NewOnce(n *distgear.Node, name string) *Once {
 	h, lock := host(n), NewMutex(n, lockOfOnce(name))
-	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: onceCounter}
+	id := objects.ID{Kind: proto.KindCounter, Name: name, Param: proto.OnceCounter}
 
 	return &Once{objects.Share(h, id, func() *onceState {
 		o := &onceState{lock: lock, name: name}

@@ -8,6 +8,13 @@ import (
 // OncePrefix begins the name of the lock behind a Once. The name of the Once follows.
 const OncePrefix = "\x00once\x00"
 
+// The ledger keeps a Counter and the mark of a Once as the same kind of object. Its parameter says which of them a name
+// belongs to.
+const (
+	PlainCounter = iota
+	OnceCounter
+)
+
 // KeySeparator stands between the name of a map and an encoded key, in the name of the lock of that key.
 const KeySeparator = "\x00"
 

@@ -208,6 +208,9 @@ func TestRepeats_AChangeOutsideTheRunIsRefused(t *testing.T) {
 			f := must.Raise(t, owner, e, name)
 			wantRefusal(t, f, name)
 			wantParked(t, owner, f.ID(), refusal)
+			if name == "distgear.Event.Raise not durable" {
+				wantParked(t, owner, f.ID(), "resumes: write `out, err := event.Run(")
+			}
 		}
 		w.want(t)
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/executor"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -25,6 +26,9 @@ func TestLeave_ReportsTheContentOfAnUnstoredHub(t *testing.T) {
 		},
 		`the latch "ready"`: func(ctx context.Context, n *distgear.Node) error {
 			return errOf(shared.NewLatch(n, "ready", 2).CountDown(ctx, "a"))
+		},
+		`the Once "schema"`: func(ctx context.Context, n *distgear.Node) error {
+			return shared.NewOnce(n, "schema").Do(ctx, func(context.Context) error { return nil })
 		},
 		"open durable runs": func(ctx context.Context, n *distgear.Node) error { return errOf(order.Raise(ctx, n, "unpaid")) },
 		`the queue "mail"`: func(ctx context.Context, n *distgear.Node) error {
@@ -58,6 +62,21 @@ func TestLeave_DoesNotReportASchedule(t *testing.T) {
 		time.Sleep(time.Minute)
 		must.OK(t, n.Leave(ctx))
 	})
+}
+
+func TestEvery_AsksForADirectoryAndNotForMemory(t *testing.T) {
+	act := &distgear.Action[int, int]{Name: "act", Do: func(context.Context, int) (int, error) { return 0, nil }}
+	every := func(dir string) error {
+		n := join(t.Context(), t, distgear.Config{Dir: dir})
+		return executor.Every(t.Context(), executor.Config{Durable: true}.New(n, "jobs"), "nightly", "@daily", act, 0)
+	}
+
+	for _, dir := range []string{"", distgear.InMemory} {
+		err := every(dir)
+		must.Fail(t, err, distgear.ErrInvalid, "DISTGEAR_DIR=data")
+		must.Equal(t, "memory is suggested", strings.Contains(err.Error(), distgear.InMemory), false)
+	}
+	must.OK(t, every(t.TempDir()))
 }
 
 // hostThree starts three nodes that host hubs, on directories in parent unless that is empty.
