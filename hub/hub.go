@@ -48,6 +48,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/config/settings"
 	"github.com/distgear/distgear/internal/net/address"
 	"github.com/distgear/distgear/internal/net/broker"
 )
@@ -255,7 +256,7 @@ func (h *instance) reconnected() {
 
 // check returns all faults of the configuration, except those of Cluster and Token.
 func (cfg *Config) check() error {
-	faults := []error{cfg.checkMaxLevel()}
+	faults := []error{cfg.checkMaxLevel(), settings.CheckDir(cfg.Dir)}
 	if cfg.TTL < 50*time.Millisecond {
 		faults = append(faults, fmt.Errorf("TTL %v is shorter than 50ms", cfg.TTL))
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/distgear/distgear/internal/base/spelling"
 	"github.com/distgear/distgear/internal/net/address"
 )
 
@@ -25,6 +26,10 @@ const lookupTimeout = 5 * time.Second
 // CheckPlacement returns an error if a node would keep its data apart from the cluster that its settings describe,
 // or would host a hub without the encryption that they suggest.
 func (s *Settings) CheckPlacement() error {
+	if err := CheckDir(s.Dir); err != nil {
+		return err
+	}
+
 	switch {
 	case s.Serve != "" && s.Hub != "" && !s.isOwnHub():
 		return fmt.Errorf("both Serve and Hub are set: this process would host a hub of its own at %s, and not join the one at %s; remove one of the two",
@@ -38,6 +43,15 @@ func (s *Settings) CheckPlacement() error {
 		return errors.New("this process hosts a hub, which does not use Credentials, so its connections would not be encrypted: set DISTGEAR_TLS to a directory that `distgear certs` has made, or remove Credentials")
 	}
 	return nil
+}
+
+// CheckDir returns an error if dir looks like a misspelling of InMemory.
+func CheckDir(dir string) error {
+	const maxMistakes = 3 // as in ":mem:"
+	if dir == InMemory || !strings.Contains(dir, ":") || strings.Contains(dir, "/") || spelling.Distance(strings.ToLower(dir), InMemory) > maxMistakes {
+		return nil
+	}
+	return fmt.Errorf("the directory is %q: write %s to keep the data in memory, or ./%s for a directory with that name", dir, InMemory, dir)
 }
 
 // CheckOverriddenDir returns an error if the program stores its data elsewhere than the environment says. An operator

@@ -187,6 +187,8 @@ func TestFill_Warnings(t *testing.T) {
 		{env: "DISTGEAR_SERVE", value: own, file: "hub: " + hub + "\n"}, // the environment wins, as it is meant to
 		{s: Settings{Dir: "/data", Hub: "nats://h:4222"}},               // Join looks into the directory
 		{s: Settings{Dir: "/data"}},
+		{s: Settings{Dir: "memory"}},
+		{s: Settings{Dir: "./:memory"}},
 		{s: Settings{Serve: own}, env: "DISTGEAR_CREDENTIALS", value: "user.creds", want: "Credentials have no effect"},
 		{s: Settings{Dir: "/data", Serve: hub}, want: "Dir holds only what does not fit into memory: the ledger is kept by the NATS at " + hub},
 		{s: Settings{Serve: own}, env: "DISTGEAR_MEMORY_BUDGET", value: "1G", want: "MemoryBudget has no effect"},
@@ -238,6 +240,13 @@ func TestFill_RefusesWhatCouldLoseOrExposeData(t *testing.T) {
 		{env: "DISTGEAR_HUB_URL", want: "did you mean DISTGEAR_HUB?"},
 		{env: "DISTGEAR_SERVER", want: "did you mean DISTGEAR_SERVE?"},
 		{env: "DISTGEAR_DATA_DIR", want: "did you mean DISTGEAR_DIR?"},
+		{env: "DISTGEAR_DATA", want: "did you mean DISTGEAR_DIR?"},
+		{env: "DISTGEAR_STORE", want: "did you mean DISTGEAR_DIR?"},
+		{env: "DISTGEAR_URL", want: "did you mean DISTGEAR_HUB?"},
+		{env: "DISTGEAR_ADDR", want: "did you mean DISTGEAR_HUB?"},
+		{s: Settings{Dir: ":memory"}, want: "write :memory: to"},
+		{s: Settings{Dir: "memory:"}, want: "write :memory: to"},
+		{s: Settings{Dir: ":MEM:"}, want: "write :memory: to"},
 		{env: "DIST_GEAR_DIR", want: "did you mean DISTGEAR_DIR?"},
 		{s: Settings{Hub: hub}, env: "DISTGEAR_CLUSTR", want: "did you mean DISTGEAR_CLUSTER?"},
 		{s: Settings{Hub: hub}, env: "DISTGEAR_TSL", want: "did you mean DISTGEAR_TLS?"},

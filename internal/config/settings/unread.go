@@ -92,8 +92,10 @@ func settingMeantBy(variable string) *Setting {
 	switch {
 	case strings.HasPrefix(plain, "ENCRYPT"), plain == "KEYS":
 		plain = "ENCRYPTION_KEYS"
-	case plain == "DATA_DIR", plain == "DATADIR", plain == "DIRECTORY":
+	case slices.Contains([]string{"DATA", "DATA_DIR", "DATADIR", "DIRECTORY", "STORE", "STORE_DIR", "STORAGE", "STORAGE_DIR"}, plain):
 		plain = "DIR"
+	case slices.Contains([]string{"URL", "URLS", "ADDR", "ADDRESS"}, plain):
+		plain = "HUB"
 	case plain == "TLS_DIR", plain == "CERTS":
 		plain = "TLS"
 	}
