@@ -92,6 +92,9 @@ func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
 // That step, the steps after it and all steps that were not OK run again. The other steps keep
 // their recorded results; if the new run is rolled back, it undoes them too.
 //
+// Kept steps that can be undone belong to the new run alone. A parked original then ends, and the original
+// cannot be retried, nor give such steps to a second fork. Fork or retry the new run instead.
+//
 // ForkRun returns [ErrInvalid], with the reason, if the run cannot be forked. It needs the
 // original, which is kept as [Event.Retain] and [Event.RetainFailed] say.
 func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any, opts ...RaiseOption) (record.RunID, error) {
@@ -118,7 +121,7 @@ func (n *Node) ForkRun(ctx context.Context, id record.RunID, from string, in any
 		return "", fmt.Errorf("%w: fork of %s: %w", ErrInvalid, id, err)
 	}
 
-	return record.RunID(f.ID), n.durableRuns.Fork(ctx, f)
+	return record.RunID(f.ID), n.finder().Fork(ctx, f)
 }
 
 // TerminateRun ends a durable run and its children immediately, and undoes nothing. The caller must give a

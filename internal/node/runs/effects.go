@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,6 +38,9 @@ type standingStep struct {
 	drive *drive
 	ok    bool // it has succeeded
 }
+
+// doKey returns the key under which the step was done, perhaps by the original of a fork.
+func (s standingStep) doKey() string { return cmp.Or(s.DoneUnder, s.Key) }
 
 // standingSteps returns the steps of some plans that stand. It is called with mu held.
 func standingSteps(plans []runPlan) []standingStep {
@@ -163,11 +167,7 @@ func (s standingStep) hasWorkToUndo(h *Host) bool {
 		return !s.ok || h.NestedHasUndo == nil || h.NestedHasUndo(s.Key)
 	}
 
-	id := s.Key
-	if s.DoneUnder != "" {
-		id = s.DoneUnder
-	}
-	child, err := readRun(h, id)
+	child, err := readRun(h, s.doKey())
 	if err != nil || child.end == nil {
 		return true
 	}
@@ -191,6 +191,11 @@ func runFromView(id string, v *runlog.View) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+	return runFromUnits(id, v, units)
+}
+
+// runFromUnits is runFromView with another journal than that of v.
+func runFromUnits(id string, v *runlog.View, units [][]byte) (*Run, error) {
 	past, err := journal.Read(units)
 	if err != nil {
 		return nil, err

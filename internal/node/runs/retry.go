@@ -92,6 +92,9 @@ func (r *runRepair) prepareRetry(ctx context.Context, run *foundRun, withParent 
 	if len(run.view.Summary) > 0 {
 		return nil, skip("it was undone after its end, or its journal is not kept")
 	}
+	if fork, steps := successorOf(&run.view); fork != "" {
+		return nil, skip(fmt.Sprintf("its steps %s belong to its fork %s: if that has failed, use `distgear runs retry %[2]s`", steps, fork))
+	}
 
 	t, err := r.cutFailure(run)
 	if err != nil {

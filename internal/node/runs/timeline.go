@@ -379,7 +379,7 @@ func insertNotes(entries []record.Entry, notes []runlog.Note, at ledgerClock) []
 		}
 
 		last := e.At
-		follows := e.What == record.BeginStuck || n.Verb == "fork" // follows an entry timed by the owner's clock
+		follows := e.What == record.BeginStuck || n.Verb == "fork" || n.Verb == handOverVerb // follows an entry timed by the owner's clock
 		if follows {
 			last = last.Add(noteClockLag)
 		}

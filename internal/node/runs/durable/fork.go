@@ -36,7 +36,9 @@ const maxForkBytes = 640 << 10
 
 // Fork raises a run that begins with a part of the journal of an ended or parked run, and returns
 // once the new run is in the ledger. journal.Fork selects the part.
-func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
+//
+// Fork calls handOver with the original and that part just before the raise. It starts again if that returns ErrChanged.
+func (c *Client) Fork(ctx context.Context, f *ForkSpec, handOver func(original *runlog.View, units [][]byte) error) error {
 	v, err := c.Inspect(ctx, f.Of)
 	if err == nil {
 		v, err = c.awaitRetry(ctx, f.Of, v)
@@ -96,6 +98,12 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec) error {
 	}
 	if len(b)+len(in) > maxForkBytes && !c.node.Ledger.Alone() {
 		return fmt.Errorf("%w: what is kept of run %s has %d bytes, %d are allowed: fork from an earlier step", fault.ErrInvalid, f.Of, len(b)+len(in), maxForkBytes)
+	}
+
+	if err := handOver(&v, units); errors.Is(err, ErrChanged) {
+		return c.Fork(ctx, f, handOver)
+	} else if err != nil {
+		return err
 	}
 
 	// The fork may have to undo the children of the original, which are kept with it.

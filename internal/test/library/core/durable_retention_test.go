@@ -178,7 +178,7 @@ func TestRetention_ATaskOutlastsOtherTasks(t *testing.T) {
 	}
 }
 
-// Two forks fail, and both wait until the child of the original is undone.
+// A fork fails, and waits until the child of the original is undone. A second fork would undo that child too.
 func TestRetention_ForksUndoTheChildOfTheOriginal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var bank outage
@@ -209,22 +209,19 @@ func TestRetention_ForksUndoTheChildOfTheOriginal(t *testing.T) {
 		wantResult(t, original, 7)
 
 		bank.down.Store(true)
-		var forks []record.RunID
-		for range 2 {
-			id, err := n.ForkRun(t.Context(), original.ID(), "charge", nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			forks = append(forks, id)
+		id, err := n.ForkRun(t.Context(), original.ID(), "charge", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.ForkRun(t.Context(), original.ID(), "charge", nil); !errors.Is(err, distgear.ErrInvalid) {
+			t.Errorf("the second fork: %v", err)
 		}
 
 		testkit.Elapse(time.Hour)
 		bank.down.Store(false)
 		testkit.Elapse(11 * time.Minute)
-		for _, id := range forks {
-			if rec := recordOf(t, n, id); rec.State != record.RolledBack || bank.served.Load() != 1 {
-				t.Errorf("a fork is %s, with %d undos: %s", rec.State, bank.served.Load(), rec.Error)
-			}
+		if rec := recordOf(t, n, id); rec.State != record.RolledBack || bank.served.Load() != 1 {
+			t.Errorf("the fork is %s, with %d undos: %s", rec.State, bank.served.Load(), rec.Error)
 		}
 	})
 }

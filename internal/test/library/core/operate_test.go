@@ -130,8 +130,8 @@ func TestDurable_D5_Fork(t *testing.T) {
 			t.Fatal("it did not fail")
 		}
 		fails.Store(false)
-		fork := func(id, from string, in any) (int, error) {
-			of, err := n.ForkRun(ctx, "o-1", from, in, distgear.ID(id))
+		forkOf := func(original record.RunID, id, from string, in any) (int, error) {
+			of, err := n.ForkRun(ctx, original, from, in, distgear.ID(id))
 			if err != nil {
 				return 0, err
 			}
@@ -141,12 +141,13 @@ func TestDurable_D5_Fork(t *testing.T) {
 			}
 			return f.Wait(ctx)
 		}
+		fork := func(id, from string, in any) (int, error) { return forkOf("o-1", id, from, in) }
 		for range 2 { // the second time it is the same run
 			if out, err := fork("o-2", "check", nil); err != nil || out != 40 {
 				t.Fatalf("forked: %d %v", out, err)
 			}
 		}
-		if out, err := fork("o-3", "order/check", 5); err != nil || out != 50 {
+		if out, err := forkOf("o-2", "o-3", "order/check", 5); err != nil || out != 50 {
 			t.Fatalf("forked with another input: %d %v", out, err)
 		}
 		if o.paid.Load() != 1 || o.shipped.Load() != 2 {
@@ -155,6 +156,7 @@ func TestDurable_D5_Fork(t *testing.T) {
 		for why, err := range map[string]error{
 			`has no step "nothing": it has order/pay, order/check, order/ship`: second(fork("o-4", "nothing", nil)),
 			"step ship of run o-1 comes after check, which is not ok":          second(fork("o-4", "ship", nil)),
+			"the steps order/pay of run o-1 belong to its fork o-2":            second(fork("o-4", "check", nil)),
 		} {
 			if !errors.Is(err, distgear.ErrInvalid) || !strings.Contains(err.Error(), why) {
 				t.Errorf("%v, want %s", err, why)

@@ -1,0 +1,128 @@
+package situations
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit/must"
+	"github.com/distgear/distgear/internal/test/testkit/testcluster"
+	"github.com/distgear/distgear/record"
+)
+
+// shippingOnly returns an action that fails clean for any input but one.
+func shippingOnly(good string) *textAction {
+	return &textAction{Name: "ship", Do: func(_ context.Context, in string) (string, error) {
+		if in != good {
+			return "", distgear.Clean(errGivenUp)
+		}
+		return in, nil
+	}}
+}
+
+// fixed makes a move with an input that does not depend on the run's.
+func fixed(m move) move {
+	return func(ctx context.Context, r *distgear.Run, _ string) error { return m(ctx, r, "x") }
+}
+
+func forkAs(t *testing.T, n *distgear.Node, id string, original record.RunID, from string, in any) error {
+	t.Helper()
+	_, err := n.ForkRun(t.Context(), original, from, in, distgear.ID(id))
+	settle()
+	return err
+}
+
+func TestFork_TakesOverTheStepsOfItsOriginal(t *testing.T) {
+	for name, before := range map[string]func(*testing.T, *distgear.Node){
+		"parked":     func(*testing.T, *distgear.Node) {},
+		"kept":       func(t *testing.T, n *distgear.Node) { repairRun(t, n, record.RepairKeep, "o") },
+		"cancelled":  func(t *testing.T, n *distgear.Node) { _ = n.CancelRun(t.Context(), "o") }, // it is parked again
+		"terminated": func(t *testing.T, n *distgear.Node) { must.OK(t, n.TerminateRun(t.Context(), "o", "why")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var w world
+			charge, ship := w.action("charge"), shippingOnly("good")
+			order := sequence("order", fixed(running(charge)), running(ship))
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				must.Raise(t, n, order, "bad", distgear.ID("o"))
+				wantParkedFor(t, n, "o")
+				before(t, n)
+				settle()
+
+				for range 2 {
+					must.OK(t, forkAs(t, n, "f", "o", "ship", "good"))
+				}
+				wantState(t, n, "f", record.OK)
+				wantListedAs(t, n, "o", record.Failed)
+				must.Equal(t, "skipped rollbacks", repairRun(t, n, record.RepairRollback, "o").Skipped, 1)
+				sum, err := n.RepairRuns(t.Context(), record.Repair{Action: record.RepairRetry, IDs: []record.RunID{"o"}, Force: true}, nil)
+				must.OK(t, err)
+				must.Equal(t, "skipped retries", sum.Skipped, 1)
+				must.Fail(t, forkAs(t, n, "g", "o", "ship", nil), distgear.ErrInvalid, "1/charge", "`distgear runs fork f ship`")
+				w.want(t, "charge x")
+
+				// The steps pass on along the chain.
+				must.OK(t, forkAs(t, n, "g", "f", "ship", "bad"))
+				repairRun(t, n, record.RepairRollback, "g")
+				settle()
+				w.want(t, "charge x", "undo charge x")
+			}, charge, ship, order)
+		})
+	}
+}
+
+func TestFork_LeavesNoStepWithoutAnOwner(t *testing.T) {
+	var w world
+	charge, reserve, ship := w.action("charge"), w.action("reserve"), shippingOnly("good")
+	order := sequence("order", fixed(running(charge)), running(reserve), running(ship))
+	child := sequence("child", running(charge), running(reserve))
+	parent := rollingBack(sequence("parent", running(child), sleepingADay))
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		must.Raise(t, n, order, "bad", distgear.ID("o"))
+		must.Raise(t, n, parent, "x", distgear.ID("p"))
+		settle()
+
+		must.Fail(t, forkAs(t, n, "f", "p/1/child/do", "reserve", nil), distgear.ErrInvalid, "run p may still undo")
+		must.Fail(t, forkAs(t, n, "p", "o", "ship", "good"), distgear.ErrConflict)
+		must.Fail(t, forkAs(t, n, "f", "o", "reserve", "good"), distgear.ErrInvalid, "2/reserve", "`distgear runs keep o`")
+		must.OK(t, forkAs(t, n, "anew", "o", "charge", "good"))
+		wantState(t, n, "o", record.Parked)
+
+		repairRun(t, n, record.RepairKeep, "o")
+		settle()
+		must.OK(t, forkAs(t, n, "f", "o", "reserve", "good"))
+		wantState(t, n, "f", record.OK)
+		must.OK(t, n.TerminateRun(t.Context(), "p", "the test ends"))
+	}, charge, reserve, ship, order, child, parent)
+}
+
+func TestFork_OneOfConcurrentForksGetsTheSteps(t *testing.T) {
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+		var w world
+		charge, ship := w.action("charge"), shippingOnly("good")
+		order := sequence("order", fixed(running(charge)), running(ship))
+		n := start.Handling(charge, ship, order)
+		must.Raise(t, n, order, "bad", distgear.ID("o"))
+		wantParkedFor(t, n, "o")
+
+		var forks atomic.Int32
+		var wg sync.WaitGroup
+		for i := range 4 {
+			wg.Go(func() {
+				if err := forkAs(t, n, fmt.Sprint("f", i), "o", "ship", "good"); err == nil {
+					forks.Add(1)
+				} else if !errors.Is(err, distgear.ErrInvalid) {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		must.Equal(t, "forks", forks.Load(), 1)
+	})
+}
