@@ -87,7 +87,8 @@ func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
 
 // ForkRun raises a new run that continues a durable run from one of its steps, and returns the new
 // run's ID. The original must have ended or be parked. from is the name of the step, or
-// "plan/step". in is the new run's input; nil means the input of the original.
+// "plan/step". in is the new run's input; nil means the input of the original. With another input, the
+// new run asks again for each approval.
 //
 // That step, the steps after it and all steps that were not OK run again. The other steps keep
 // their recorded results; if the new run is rolled back, it undoes them too.

@@ -29,8 +29,7 @@ import (
 // that name, and the owner renames it by the number in its value. Only a run that has a stale decision pending needs
 // the numbered name to wake.
 
-// approvalPrefix begins the name of the signals that carry an approval or a refusal.
-const approvalPrefix = "approve "
+const approvalPrefix = journal.ApprovalPrefix
 
 // requestInfix precedes the number in the name of any request but the first.
 const requestInfix = " (request "

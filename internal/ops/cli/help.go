@@ -546,7 +546,7 @@ JSON with a field that the handler does not read is rejected, unless you pass --
 		short: "Start a new run from a step of an earlier one",
 		long: `Starts a run from the journal of another run, which must have ended or be parked. STEP (or PLAN/STEP), the steps after it, and those that were not OK run again. The other steps keep their results. If they can be undone, they belong to the new run alone: a parked original ends, and cannot be retried.
 
-The new run has the input of the earlier one, unless JSON is given.`,
+The new run has the input of the earlier one, unless JSON is given. With another input, it asks again for each approval.`,
 	},
 	"runs terminate": {
 		short: "End durable runs immediately, without undoing anything",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -70,6 +71,14 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec, handOver func(original *
 		return fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 
+	// An approval is about the input that the approver saw.
+	if f.Input != nil && !isSameJSON(f.Input, v.Input) {
+		if units, err = journal.DropApprovals(units); err != nil {
+			return fmt.Errorf("%w: a fork of run %s with another input cannot ask again, because %w: fork from a step before that, or use `distgear raise %s JSON`",
+				fault.ErrInvalid, f.Of, err, v.Kind)
+		}
+	}
+
 	if err := c.CheckWritable(ctx, f.Of); err != nil { // the object store would block on a full disk
 		return err
 	}
@@ -120,6 +129,13 @@ func (c *Client) Fork(ctx context.Context, f *ForkSpec, handOver func(original *
 		_ = c.AddNote(ctx, f.Of, "fork", fmt.Sprintf("as %s, from %s", f.ID, f.From))
 	}
 	return err
+}
+
+// isSameJSON reports whether two encoded values have the same JSON, whichever kind of caller has encoded them.
+func isSameJSON(a, b []byte) bool {
+	first, errFirst := codec.ToJSON(a)
+	second, errSecond := codec.ToJSON(b)
+	return errFirst == nil && errSecond == nil && bytes.Equal(first, second)
 }
 
 // originPrefix begins the text of the note in which a fork names its original.

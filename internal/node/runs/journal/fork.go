@@ -49,6 +49,37 @@ func Fork(units [][]byte, runID, from string) ([][]byte, error) {
 	return f.encodeUnits(), nil
 }
 
+// DropApprovals removes the requests for approvals from the journal of a fork, so that its handler makes them again. It
+// fails if one was in a race, whose other branches have records that depend on it.
+func DropApprovals(units [][]byte) ([][]byte, error) {
+	var f fork
+	if err := f.readJournal(units); err != nil {
+		return nil, err
+	}
+
+	for i := range f.records {
+		r := &f.records[i].Record
+		name, isApproval := approvalOf(r)
+		switch {
+		case !isApproval:
+			f.emit(i, *r)
+		case i+1 < len(f.records) && f.records[i+1].Kind == Value && strings.HasPrefix(f.records[i+1].Name, RivalValue):
+			return nil, fmt.Errorf("its approval %q was in a branch of Run.First", name)
+		}
+	}
+	return f.encodeUnits(), nil
+}
+
+// approvalOf returns the name of an approval, if a record has the result or the deadline of a request for one.
+func approvalOf(r *Record) (name string, ok bool) {
+	for _, prefix := range []string{SignalValue, NoSignal, DeadlineValue + SignalValue, DeadlineValue + movedPrefix + SignalValue} {
+		if name, ok := strings.CutPrefix(r.Name, prefix+ApprovalPrefix); ok && r.Kind == Value {
+			return name, true
+		}
+	}
+	return "", false
+}
+
 // fork is the state of one call of Fork. Records are identified by their index in records.
 type fork struct {
 	runID     string

@@ -27,6 +27,9 @@ const (
 // newerJournal is the part of ErrNewer that all releases have in the reason why they have parked a run.
 const newerJournal = "written by a newer version"
 
+// ApprovalPrefix begins the name of the signals that carry an approval or a refusal.
+const ApprovalPrefix = "approve "
+
 // NoWorkerFits begins the reason of a run that is parked because all workers have refused a value of a step.
 const NoWorkerFits = "no worker fits step"
 

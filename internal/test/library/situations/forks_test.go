@@ -7,8 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
 	"github.com/distgear/distgear/record"
@@ -125,4 +127,59 @@ func TestFork_OneOfConcurrentForksGetsTheSteps(t *testing.T) {
 		wg.Wait()
 		must.Equal(t, "forks", forks.Load(), 1)
 	})
+}
+
+func approving(ctx context.Context, r *distgear.Run, _ string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Hour)
+	defer cancel()
+	_, err := r.Approve(ctx, "pay")
+	return err
+}
+
+func TestFork_WithAnotherInputAsksAgain(t *testing.T) {
+	var w world
+	charge, ship := w.action("charge"), shippingOnly("good")
+	charging := fixed(running(charge))
+
+	for name, moves := range map[string][]move{
+		"a step before the approval": {charging, approving, running(ship)},
+		"a step after it":            {approving, charging, running(ship)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w = world{}
+			order := keeping(sequence("order", moves...))
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				must.Raise(t, n, order, "bad", distgear.ID("o"))
+				must.OK(t, n.ApproveRun(t.Context(), "o", "pay", record.Approval{Approved: true}))
+				testkit.Elapse(2 * time.Hour)
+
+				must.OK(t, forkAs(t, n, "same", "o", "ship", "bad"))
+				wantState(t, n, "same", record.Failed)
+
+				must.OK(t, forkAs(t, n, "other", "same", "ship", "good"))
+				must.Equal(t, "waits", fmt.Sprint(must.FindRun(t, n, "other").Waits), "[approve pay]")
+				must.OK(t, n.ApproveRun(t.Context(), "other", "pay", record.Approval{Approved: true}))
+				settle()
+				wantState(t, n, "other", record.OK)
+				w.want(t, "charge x")
+			}, charge, ship, order)
+		})
+	}
+}
+
+func TestFork_WithAnotherInputKeepsNoApprovalOfARace(t *testing.T) {
+	ship := shippingOnly("good")
+	order := sequence("order", func(ctx context.Context, r *distgear.Run, in string) error {
+		_, err := r.First(ctx,
+			func(ctx context.Context) error { return approving(ctx, r, in) },
+			func(ctx context.Context) error { return sleepingADay(ctx, r, in) })
+		return err
+	}, running(ship))
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		must.Raise(t, n, order, "bad", distgear.ID("o"))
+		must.OK(t, n.ApproveRun(t.Context(), "o", "pay", record.Approval{Approved: true}))
+		settle()
+		must.Fail(t, forkAs(t, n, "f", "o", "ship", "good"), distgear.ErrInvalid, "`distgear raise order JSON`")
+	}, ship, order)
 }
