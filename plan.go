@@ -82,7 +82,8 @@ func (s *Step[Out]) Named(name string) *Step[Out] {
 }
 
 // Pivot marks the step as the plan's point of no return, and returns s. Once this step is OK, later
-// failures are retried and nothing is rolled back.
+// failures are retried and nothing is rolled back. A rollback of the run stops at this plan, even if
+// the run is a child that its parent undoes. The parent then undoes its other steps, and ends as failed.
 func (s *Step[Out]) Pivot() *Step[Out] {
 	s.inner.Pivot = true
 	return s

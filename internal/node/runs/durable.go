@@ -553,11 +553,11 @@ func ignoresCancel(ctx context.Context) bool {
 	return !own && ctx.Done() == nil
 }
 
-// unwindAll undoes a durable run that had ended, its last plan first (S16).
+// unwindAll undoes a durable run that had ended, its last plan first and back to a pivot (S16).
 func (r *Run) unwindAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ds, plans := r.durable, r.plansInOrder()
+	ds, plans := r.durable, r.plansAfterPivot()
 	for i := len(plans) - 1; i >= 0 && ds.stopErr == nil; i-- {
 		if d := plans[i].drive; d.plan.Rollback {
 			r.unwindPlan(d, false) // as within a plan, an undo that is skipped does not hold up the others

@@ -65,7 +65,7 @@ func stepsWithUndo(plans []runPlan, states ...plan.State) (steps []standingStep)
 func (r *Run) plansAfterPivot() []runPlan {
 	plans := r.plansInOrder()
 	for i, x := range slices.Backward(plans) {
-		if x.drive.machine.Pivoted() {
+		if x.drive.holdsPivot() {
 			return plans[i+1:]
 		}
 	}
@@ -227,10 +227,12 @@ func (g *Registry) nestedHasUndo(key string) bool {
 }
 
 // keptAfterUndo returns the result of the undo of a run by its parent: nil, or a text that names the effects which remain.
-// It returns an error if steps stand in plans without Rollback, unless that is chosen. h is a node of the run's cluster.
+// It returns an error if steps stand in plans without Rollback after the last pivot, unless that is chosen.
+// h is a node of the run's cluster.
 func (r *Run) keptAfterUndo(h *Host, chosen bool) ([]byte, error) {
 	r.mu.Lock()
-	standing, skipped := standingSteps(r.plans), skippedSteps(r.plans)
+	plans, reached := r.plansInOrder(), r.plansAfterPivot()
+	standing, skipped := standingSteps(reached), skippedSteps(plans)
 	r.mu.Unlock()
 
 	standing = slices.DeleteFunc(standing, func(s standingStep) bool {
@@ -246,6 +248,13 @@ func (r *Run) keptAfterUndo(h *Host, chosen bool) ([]byte, error) {
 			hint = ", or `KeepEffects: true` to the event " + r.event
 		}
 		return nil, fault.CleanPermanent(fmt.Errorf("run %s has not undone its steps %s: add `Rollback: true` to their plans%s", r.id, nameSteps(standing), hint))
+	case len(reached) < len(plans):
+		pivoted := plans[len(plans)-len(reached)-1].plan.Name
+		kept := fmt.Appendf(nil, "run %s is past the pivot of its plan %s, and has kept the effects of that plan and the earlier ones", r.id, pivoted)
+		if later := append(skipped, standing...); len(later) > 0 {
+			kept = fmt.Appendf(kept, ", and of its steps %s", nameSteps(later))
+		}
+		return kept, nil
 	case len(standing)+len(skipped) > 0:
 		return fmt.Appendf(nil, "run %s has kept the effects of its steps %s", r.id, nameSteps(append(skipped, standing...))), nil
 	}

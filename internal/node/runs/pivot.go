@@ -90,6 +90,9 @@ func (d *drive) resolveAfterPivot(i int, how plan.Resolution) error {
 	return nil
 }
 
+// holdsPivot reports whether the plan ends a rollback of its run. A parent of release 0.5.0 may have begun to undo it all the same.
+func (d *drive) holdsPivot() bool { return d.machine.Pivoted() && !d.unwound }
+
 // stuck reports whether a step or an undo of the plan waits for an operator.
 func (d *drive) stuck() bool {
 	if d.machine.Pivoted() {

@@ -252,15 +252,15 @@ func (r *Run) wakeAll() {
 	}
 }
 
-// Unwind waits until a nested run has ended and rolls its plans back, the last one first. For its result, see
-// keptAfterUndo.
+// Unwind waits until a nested run has ended and rolls its plans back, the last one first and back to a pivot. For its
+// result, see keptAfterUndo.
 func (r *Run) Unwind(ctx context.Context) (kept []byte, err error) {
 	if _, err := r.Wait(ctx); err != nil && ctx.Err() != nil {
 		return nil, err
 	}
 
 	r.mu.Lock()
-	plans, keepsEffects := r.plans, r.keepsEffects
+	plans, keepsEffects := r.plansAfterPivot(), r.keepsEffects
 	r.mu.Unlock()
 	for i := len(plans) - 1; i >= 0; i-- {
 		d := plans[i].drive // a nested run does not recycle its drives

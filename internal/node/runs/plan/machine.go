@@ -313,9 +313,9 @@ func (m *Machine) LateResult(step int, o Outcome, fx []Effect) []Effect {
 }
 
 // Unwind undoes, by the rules of S6, a plan that has settled without a rollback, whether it is OK,
-// partly failed or cancelled. A parent plan undoes a nested event this way (S16), so Unwind ignores
-// Rollback and pivots. It changes nothing if the plan is rolled back already, or has not settled:
-// such a plan must be cancelled first.
+// partly failed or cancelled. A parent plan undoes a nested event this way (S16). The driver decides
+// whether Rollback and pivots allow that. Unwind changes nothing if the plan is rolled back already, or has not
+// settled: such a plan must be cancelled first.
 func (m *Machine) Unwind(fx []Effect) []Effect {
 	if m.phase != Settled || m.undoing {
 		return fx
