@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/codec"
@@ -36,7 +37,8 @@ var ErrNoReply = durable.ErrNoReply
 // it an ID and pass it to AskRun afterwards. A new run replaces the record of the ended one. From feature level 11 on,
 // a run that has not succeeded stays as ID/@ROUND for [Event.RetainFailed].
 type Signal struct {
-	// Name is what the handler waits for: 1 to 200 bytes.
+	// Name is what the handler waits for: 1 to 200 bytes. Names that begin with "approve " are reserved for
+	// [Node.ApproveRun].
 	Name string
 
 	// Value may be nil, and have 256 KiB when it is encoded.
@@ -64,6 +66,10 @@ func checkSignalName(field, name string) error {
 // message encodes the signal, or returns all its faults.
 func (s *Signal) message() (runlog.Message, error) {
 	faults := []error{checkSignalName("Signal.Name", s.Name)}
+	if name, isApproval := strings.CutPrefix(s.Name, journal.ApprovalPrefix); isApproval {
+		faults = append(faults, fmt.Errorf("Signal.Name %q is that of an approval: use `distgear runs approve ID %q --yes` or `--no`, "+
+			"Node.ApproveRun, or POST /v1/runs/ID/approve", s.Name, name))
+	}
 	if s.ID != "" {
 		faults = append(faults, ids.Check("Signal.ID", s.ID, maxSignalText, ""))
 	}

@@ -10,6 +10,12 @@ import (
 	"time"
 
 	"github.com/distgear/distgear"
+	"github.com/distgear/distgear/internal/ledger/proto"
+	"github.com/distgear/distgear/internal/machine"
+	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/node/nodeapi"
+	"github.com/distgear/distgear/internal/node/runs"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/internal/test/testkit/must"
 	"github.com/distgear/distgear/internal/test/testkit/testcluster"
@@ -41,6 +47,34 @@ func wantWait(t *testing.T, n *distgear.Node, want string) {
 	must.Equal(t, "waits", strings.Join(must.FindRun(t, n, "a").Waits, ","), want)
 }
 
+// sendAsOldClient sends a decision about "tool" as release 0.5.0 does: as a signal without a number or an ID.
+func sendAsOldClient(t *testing.T, n *distgear.Node, a record.Approval) {
+	t.Helper()
+	s, err := runs.ApprovalSignal("tool", a)
+	must.OK(t, err)
+
+	op := proto.Op{Verb: proto.VerbRunSignal, Key: []byte("a"), Val: runlog.AppendSignal(nil, &runlog.Signal{Name: s.Name, Value: s.Value})}
+	answer, err := nodeapi.Of(n).Ledger.Object(proto.KindExecutor, durable.ExecutorName, 0, nil).Do(t.Context(), op, false)
+	must.OK(t, err)
+	must.Equal(t, "the ledger's response", answer.Code, machine.OK)
+}
+
+func TestApproval_IsNotSentAsASignal(t *testing.T) {
+	testcluster.AloneInBubble(t, func(t *testing.T, start testcluster.Starter) {
+		n, ctx := start.Handling(assistant), t.Context()
+		f := must.Raise(t, n, assistant, []string{"pay"}, distgear.ID("a"))
+
+		s := distgear.Signal{Name: "approve tool", Value: "yes"}
+		_, raising := assistant.Raise(ctx, n, nil, distgear.ID("a"), s)
+		for _, err := range []error{raising, n.TellRun(ctx, "a", s), n.AskRun(ctx, "a", s, nil)} {
+			must.Fail(t, err, distgear.ErrInvalid, "distgear runs approve")
+		}
+
+		must.OK(t, n.ApproveRun(ctx, "a", "tool", record.Approval{By: "ann"}))
+		must.Equal(t, "decisions", must.Result(t, f), "pay:ann")
+	})
+}
+
 func TestApproval_BelongsToOneRequest(t *testing.T) {
 	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
 		n, ctx := start.Handling(assistant), t.Context()
@@ -54,7 +88,7 @@ func TestApproval_BelongsToOneRequest(t *testing.T) {
 
 		wantWait(t, n, "approve tool (request 2)")
 		must.Fail(t, n.ApproveRun(ctx, "a", "tool", ann), distgear.ErrConflict, "Request: 2")
-		must.OK(t, n.TellRun(ctx, "a", distgear.Signal{Name: "approve tool", Value: ann})) // as a client of 0.5.0 sends it
+		sendAsOldClient(t, n, ann)
 		wantWait(t, n, "approve tool (request 2)")
 
 		must.OK(t, n.ApproveRun(ctx, "a", "tool", bob))
@@ -239,7 +273,7 @@ func TestApproval_WakesARunThatIsSuspendedWhileItTravels(t *testing.T) {
 
 			// With a stale decision pending, the run does not wake for the first name.
 			must.OK(t, hub.ApproveRun(ctx, "a", "tool", record.Approval{}))
-			must.OK(t, hub.TellRun(ctx, "a", distgear.Signal{Name: "approve tool", Value: record.Approval{}}))
+			sendAsOldClient(t, hub, record.Approval{})
 			time.Sleep(pause)
 			must.OK(t, far.ApproveRun(ctx, "a", "tool", record.Approval{By: "bob", Request: 2}))
 
