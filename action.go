@@ -59,7 +59,8 @@ type Action[In, Out any] struct {
 	// value of [Progress] resets that count. For a step of a durable run, a node that stops by
 	// [Node.Leave] does not count as lost.
 	//
-	// An action that is not idempotent is never retried after [Unknown] or [FailedDirty].
+	// An action that is not idempotent is not retried after [Unknown] or [FailedDirty], unless its
+	// plan is past a [Step.Pivot]: there, every step that fails is retried.
 	Idempotent bool
 
 	// Timeout limits each attempt, from its start. On another node it is rounded up to whole

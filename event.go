@@ -83,7 +83,8 @@ type Event[In, Out any] struct {
 	//
 	// False means that such a durable run is parked, until an operator rolls it back or keeps its effects. That does not
 	// apply to the steps up to a pivot that is OK, to earlier rounds, or to a child that its parent undoes. A run that is
-	// not durable cannot be parked, and logs an error. The error of a run always names the steps that were not undone.
+	// not durable cannot be parked, and logs an error. The error of a run always names the steps that were not undone,
+	// and says whether the run has had earlier rounds, whose steps stay done.
 	KeepEffects bool
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,6 +29,9 @@ import (
 
 // RolledBackNote ends the error of a plan that has undone itself.
 const RolledBackNote = " (rolled back)"
+
+// notUndoneNote matches what describeEffects appends to an error.
+var notUndoneNote = regexp.MustCompile(` \(not undone by .+?: .+?\)`)
 
 // maxNamedSteps is how many standing steps a message names. A plan may have thousands.
 const maxNamedSteps = 8
@@ -280,14 +284,32 @@ func KeptByChild(h *Host, id string, v *runlog.View) ([]byte, error) {
 //
 // The error of a plan keeps its text while the handler has it, because a journal may have that text as the input of a step.
 func (r *Run) describeEffects(e *runEnd) {
-	if e.err == nil || r.leavesNoEffects() {
+	if e.err == nil {
 		return
 	}
 
-	text, standing := scopeRollback(e.err.Error()), standingSteps(r.plansInOrder())
+	// The error of a child names the steps that it had left before this run undid it.
+	text := e.err.Error()
+	for _, s := range stepsWithUndo(r.plans, plan.Undone) {
+		if s.Event && s.Err != nil {
+			text = strings.ReplaceAll(text, s.Err.Error(), notUndoneNote.ReplaceAllString(s.Err.Error(), ""))
+		}
+	}
+
+	if !r.leavesNoEffects() {
+		text = scopeRollback(text)
+	}
+	standing := standingSteps(r.plansInOrder())
 	left := append(skippedSteps(r.plansInOrder()), standing...)
+	var names []string
 	if len(left) > 0 {
-		text += " (not undone by " + r.event + ": " + nameSteps(left) + ")"
+		names = append(names, nameSteps(left))
+	}
+	if r.durable != nil && r.durable.HasContinued() { // their journals are gone
+		names = append(names, "its earlier rounds")
+	}
+	if len(names) > 0 {
+		text += " (not undone by " + r.event + ": " + strings.Join(names, ", ") + ")"
 	}
 	if text != e.err.Error() {
 		e.err = &describedError{e.err, text}

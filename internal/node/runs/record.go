@@ -126,7 +126,7 @@ func (r *Run) state() record.RunState {
 		}
 		stuck = stuck || d.stuck()
 		rolling = rolling || d.machine.Phase() == plan.RollingBack
-		unwound = unwound || d.plan.Rollback && d.machine.RolledBack()
+		unwound = unwound || d.machine.RolledBack()
 		unwoundLater = unwoundLater || d.unwound && d.machine.RolledBack()
 	}
 
@@ -244,6 +244,15 @@ func (r *Run) replayJournal(plans []*Plan) error {
 	}
 
 	r.end = endFromJournal(past)
+
+	// The rollback of a run leaves no record in a plan that has nothing to undo.
+	if r.end != nil && r.end.outcome == wire.Clean && r.durable.hasJournaledRollback() {
+		for _, x := range r.plansAfterPivot() {
+			if len(standingSteps([]runPlan{x})) == 0 {
+				x.drive.machine.Unwind(nil)
+			}
+		}
+	}
 	return nil
 }
 

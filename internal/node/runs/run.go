@@ -313,7 +313,7 @@ func (r *Run) size() int {
 // fullyRolledBack reports whether the run has plans and all of them are rolled back.
 func (r *Run) fullyRolledBack() bool {
 	for _, x := range r.plans {
-		if x.drive == nil || !x.plan.Rollback || !x.drive.machine.RolledBack() || x.drive.mayHaveLeftEffects() {
+		if x.drive == nil || !x.drive.machine.RolledBack() || x.drive.mayHaveLeftEffects() {
 			return false
 		}
 	}
