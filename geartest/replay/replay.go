@@ -294,7 +294,7 @@ func (f *frontier) judge(ctx context.Context, a *appendRequest) (decided bool, e
 			}
 			return true, &Difference{f.id, g.Text}
 		case journal.Panicked:
-			return true, &Difference{f.id, "its handler panicked: " + g.Text}
+			return true, &Difference{f.id, g.Text}
 		case journal.Finished:
 			if distgear.Outcome(g.Report.Outcome) == distgear.NeverRan {
 				return true, &Difference{f.id, "its handler does not begin: " + g.Report.Error.Message}

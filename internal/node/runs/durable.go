@@ -500,15 +500,24 @@ func (ds *durableState) BeforeEffect() error {
 	return nil
 }
 
-// HandlerPanicked releases the lease of a durable run whose handler has panicked. It reports
-// whether the run is durable.
+// HandlerPanicked releases the lease of a durable run whose handler has panicked, or ends the run if it
+// is cancelled. It reports whether the run is durable.
 func (r *Run) HandlerPanicked(text string) bool {
 	if r.durable == nil {
 		return false
 	}
+
+	text = "its handler has panicked: " + text
 	r.mu.Lock()
-	_ = r.durable.releaseLease(&journal.Release{Reason: journal.Panicked, Text: text})
+	cancelled := r.cancelled
+	if !cancelled {
+		_ = r.durable.releaseLease(&journal.Release{Reason: journal.Panicked, Text: text})
+	}
 	r.mu.Unlock()
+
+	if cancelled { // the journal has all that the undos need
+		r.End(nil, fmt.Errorf("%w: %s", fault.ErrCancelled, text))
+	}
 	return true
 }
 

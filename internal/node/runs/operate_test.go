@@ -334,7 +334,7 @@ func TestDurable_D9_Panicked(t *testing.T) {
 			return nil, nil
 		}
 		w.play(nil)
-		if w.gave.Reason != journal.Panicked || w.gave.Text != "boom at main.go:1" {
+		if w.gave.Reason != journal.Panicked || w.gave.Text != "its handler has panicked: boom at main.go:1" {
 			t.Errorf("%+v", w.gave)
 		}
 		w.close("")
