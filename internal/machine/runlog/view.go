@@ -51,6 +51,9 @@ func ParkedReason(stored string) string {
 		"look into the logs of those nodes, remove the cause, and adopt the run")
 }
 
+// EffectsStand begins the reason of a run that is parked because it has failed with steps that were not undone.
+const EffectsStand = "the run has failed, and nothing has undone its steps"
+
 // OutlastsAdoption reports whether the reason why a run is parked is one that only another program can remove: the
 // handler has returned before a recorded plan, or a value does not fit its type. An adoption may refuse such a signal.
 func OutlastsAdoption(reason string) bool {

@@ -23,6 +23,9 @@ import (
 func (r *runRepair) retryParked(ctx context.Context, run *foundRun) error {
 	id := string(run.ID)
 	reason := durable.ParkedReason(&run.view)
+	if strings.HasPrefix(reason, journal.EffectsStand) { // the handler would get the recorded failure again
+		return skip(fmt.Sprintf("it has failed with steps that were not undone: end it with `distgear runs keep %s` or `distgear runs rollback %[1]s`, and retry it then", id))
+	}
 	if runlog.OutlastsAdoption(reason) { // no skip: only the next owner knows its handler
 		run.warnings = append(run.warnings, "it would be parked again, unless a program that fits it has started")
 	}

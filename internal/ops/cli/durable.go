@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/ops/cli/command"
 	"github.com/distgear/distgear/internal/ops/cli/show"
 )
@@ -100,7 +101,8 @@ func (a *app) runsAdoptCmd() *cobra.Command {
 		Use: "adopt ID", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			err := a.sendRunOperation(c.Context(), runPath(args[0])+"/adopt", nil, args[0])
-			if e, ok := errors.AsType[*command.Error](err); ok && strings.Contains(err.Error(), "parked again") {
+			e, ok := errors.AsType[*command.Error](err)
+			if ok && strings.Contains(err.Error(), "parked again") && !strings.Contains(err.Error(), runlog.EffectsStand) { // that reason has its own advice
 				return command.Errorf(e.Code, "%w\nstart a program that can continue it, such as the version that began it, and it resumes automatically; or end it with `distgear runs cancel %s`", err, show.ShellQuote(args[0]))
 			}
 			return err

@@ -57,6 +57,9 @@ func TestEndings(t *testing.T) {
 		if code := Run(t.Context(), append(args, "--gateway", s.URL()), strings.NewReader(""), &out, &out); code != want || !strings.Contains(out.String(), says) {
 			t.Errorf("distgear %s: exit code %d, want %d and %q:\n%s", strings.Join(args, " "), code, want, says, &out)
 		}
+		if text := out.String(); strings.Contains(text, "runs adopt o1") || strings.Contains(text, "runs cancel o1") {
+			t.Errorf("distgear %s recommends a command that would park the run again:\n%s", strings.Join(args, " "), text)
+		}
 	}
 	becomes := func(id record.RunID, state record.RunState) {
 		t.Helper()
@@ -69,6 +72,10 @@ func TestEndings(t *testing.T) {
 	}
 	run(command.Failed, "distgear runs rollback ID", "doctor")
 	run(command.OK, "`KeepEffects: true`", "runs", "show", "o1")
+	run(command.OK, "after either, `distgear runs retry o1`", "runs", "show", "o1")
+	run(command.NeverRan, "`distgear runs keep o1`", "runs", "retry", "o1")
+	run(command.NeverRan, "`distgear runs keep o1`", "runs", "adopt", "o1")
+	run(command.NeverRan, "distgear runs approve", "runs", "signal", "o1", "approve pay", `{"approved":true}`)
 	run(command.OK, "", "runs", "signal", "o2", "paid", "12")
 
 	run(command.OK, "1 done", "runs", "rollback", "o1")

@@ -289,12 +289,20 @@ func describeWaits(rec record.Run) string {
 // adviseOnParked returns a line for each thing that an operator can do about a parked run.
 func adviseOnParked(rec *record.Run) []string {
 	id := show.ShellQuote(string(rec.ID))
-	first := fmt.Sprintf("decide: `distgear runs adopt %s` resumes it if the current handler can continue it", id)
-	if runlog.OutlastsAdoption(rec.Error) {
-		first = "decide: start a program that fits it, and it continues; an adoption would park it again"
+	lines := []string{
+		fmt.Sprintf("decide: `distgear runs adopt %s` resumes it if the current handler can continue it", id),
+		fmt.Sprintf("`distgear runs cancel %s` ends it; finished plans may stay done unless the event has Rollback, and you may then have to choose `runs rollback` or `runs keep`", id),
+	}
+	switch {
+	case strings.HasPrefix(rec.Error, runlog.EffectsStand):
+		lines = []string{
+			fmt.Sprintf("decide: `distgear runs rollback %s` or `distgear runs keep %[1]s` ends it", id),
+			fmt.Sprintf("after either, `distgear runs retry %s` tries again what has failed", id),
+		}
+	case runlog.OutlastsAdoption(rec.Error):
+		lines[0] = "decide: start a program that fits it, and it continues; an adoption would park it again"
 	}
 
-	lines := []string{first, fmt.Sprintf("`distgear runs cancel %s` ends it; finished plans may stay done unless the event has Rollback", id)}
 	if isChild := strings.Contains(string(rec.ID), "/"); !isChild { // a parent would not take the result of a fork
 		lines = append(lines, fmt.Sprintf("`distgear runs fork %s STEP` raises another run from that step", id))
 	}

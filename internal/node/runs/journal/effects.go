@@ -1,7 +1,9 @@
 package journal
 
+import "github.com/distgear/distgear/internal/machine/runlog"
+
 // EffectsStand begins the reason of a run that is parked because it has failed with steps that were not undone.
-const EffectsStand = "the run has failed, and nothing has undone its steps"
+const EffectsStand = runlog.EffectsStand
 
 // The names of the signals by which an operator decides about such a run.
 const (

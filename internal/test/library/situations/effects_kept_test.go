@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -104,6 +106,7 @@ func TestFailedRun_IsNotRolledBackAfterAnEarlierRound(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *distgear.Node) {
 		f := must.Raise(t, n, e, "x")
 		_, err := f.Wait(t.Context())
+		must.Fail(t, err, errGivenUp, "not undone by order: its earlier rounds")
 		wantNoClaimOfRollback(t, err)
 		wantListedAs(t, n, f.ID(), record.Failed)
 	}, charge, soldOut, e)
@@ -257,5 +260,115 @@ func TestSuperseded_EachRetryKeepsTheResultBeforeIt(t *testing.T) {
 				must.Equal(t, "the result of "+string(id), string(must.FindRun(t, n, id).Result), want)
 			}
 		}, cart)
+	}
+}
+
+func TestFailedRun_DoesNotUndoThePivotOfAChild(t *testing.T) {
+	var w world
+	charge, reserve, ship, label := w.action("charge"), w.action("reserve"), w.action("send"), w.action("label")
+	final := w.action("final")
+	final.Undo = nil
+	pivot := func(a *textAction) move {
+		return func(ctx context.Context, r *distgear.Run, in string) error {
+			p := distgear.Plan{Rollback: true}
+			a.Step(&p, distgear.Any(), in).Pivot()
+			return r.Do(ctx, &p)
+		}
+	}
+	moves := []move{running(reserve), pivot(ship), running(label)}
+	effects := []string{"charge x", "reserve x", "send x", "label x", "undo label x", "undo charge x"}
+	inner := sequence("inner", moves...)
+
+	for name, c := range map[string]struct {
+		child   *textEvent
+		effects []string
+	}{
+		"durable":         {sequence("child", moves...), effects},
+		"not durable":     {inMemory(sequence("child", moves...)), effects},
+		"it has failed":   {sequence("child", append(moves, running(soldOut))...), effects},
+		"a grandchild":    {sequence("child", running(inner)), effects},
+		"without an undo": {sequence("child", pivot(final)), []string{"charge x", "final x", "undo charge x"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w = world{}
+			parent := rollingBack(sequence("parent", running(charge), running(c.child), running(soldOut)))
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				_, err := must.Raise(t, n, parent, "x", distgear.ID("p")).Wait(t.Context())
+				w.want(t, c.effects...)
+				must.Fail(t, err, errGivenUp, "not undone by parent: 2/child")
+				wantNoClaimOfRollback(t, err)
+				wantListedAs(t, n, "p", record.Failed)
+			}, charge, reserve, ship, label, final, soldOut, inner, c.child, parent)
+		})
+	}
+}
+
+func TestFailedRun_DoesNotNameTheStepsThatItsParentHasUndone(t *testing.T) {
+	var w world
+	charge := w.action("charge")
+	child := keeping(sequence("child", running(charge), running(soldOut)))
+	parent := rollingBack(sequence("parent", running(child)))
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		_, err := must.Raise(t, n, parent, "x").Wait(t.Context())
+		w.want(t, "charge x", "undo charge x")
+		if must.Fail(t, err, errGivenUp, "(rolled back)"); strings.Contains(err.Error(), "not undone") {
+			t.Error(err)
+		}
+	}, charge, soldOut, child, parent)
+}
+
+func TestFailedRun_IsRolledBackByAnOperatorWithoutRollback(t *testing.T) {
+	var w world
+	charge := w.action("charge")
+	order := sequence("order", withoutRollback(charge), withoutRollback(soldOut))
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		must.Raise(t, n, order, "x", distgear.ID("o"))
+		wantParkedFor(t, n, "o")
+		must.Fail(t, n.RetryRun(t.Context(), "o"), distgear.ErrInvalid, "was not retried", "`distgear runs keep o`")
+
+		repairRun(t, n, record.RepairRollback, "o")
+		settle()
+		w.want(t, "charge x", "undo charge x")
+		wantListedAs(t, n, "o", record.RolledBack)
+	}, charge, soldOut, order)
+}
+
+func TestFailedRun_IsRolledBackAroundAStepWithoutAnUndo(t *testing.T) {
+	var w world
+	charge, look := w.action("charge"), w.action("look")
+	look.Undo = nil
+	order := rollingBack(sequence("order", running(look), running(charge), running(soldOut)))
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		must.Raise(t, n, order, "x", distgear.ID("o"))
+		settle()
+		wantListedAs(t, n, "o", record.RolledBack)
+	}, charge, look, soldOut, order)
+}
+
+func TestCancel_EndsARunWhoseHandlerPanics(t *testing.T) {
+	for name, exit := range map[string]func(){"has panicked: boom": func() { panic("boom") }, "runtime.Goexit": runtime.Goexit} {
+		for _, rollback := range []bool{true, false} {
+			var w world
+			charge := w.action("charge")
+			order := sequence("order", running(charge), func(context.Context, *distgear.Run, string) error { exit(); return nil })
+			order.Rollback = rollback
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, order, "x", distgear.ID("o"))
+				wantParkedFor(t, n, "o", name)
+				if err := n.CancelRun(t.Context(), "o"); rollback {
+					must.OK(t, err)
+				} else {
+					wantParkedFor(t, n, "o", "`distgear runs rollback o`", name)
+					repairRun(t, n, record.RepairRollback, "o")
+				}
+
+				settle()
+				wantListedAs(t, n, "o", record.Cancelled)
+				w.want(t, "charge x", "undo charge x")
+				_, err := f.Wait(t.Context())
+				must.Fail(t, err, distgear.ErrCancelled, name)
+			}, charge, order)
+		}
 	}
 }

@@ -10,12 +10,16 @@ const approvalPrefix = "approve ";
 
 const hasEnded = (run: Run) => ["ok", "failed", "rolled back", "cancelled"].includes(run.state);
 
+/** Reports whether a run has failed, and is parked with steps that nothing has undone. See journal.EffectsStand. */
+const awaitsEnding = (run: Run) =>
+  run.state === "parked" && !!run.error?.startsWith("the run has failed, and nothing has undone its steps");
+
 export const stepPath = (plan: Plan, step: Step) => (plan.name ? `${plan.name}/${step.name}` : step.name);
 
 export function RunOperations({ run }: { run: Run }) {
   const steps = (run.plans ?? []).flatMap((plan) => plan.steps.map((step) => stepPath(plan, step)));
   const open = !hasEnded(run);
-  const cancellable = ["running", "waiting", "parked"].includes(run.state);
+  const cancellable = ["running", "waiting", "parked"].includes(run.state) && !awaitsEnding(run);
 
   return (
     <>
@@ -71,7 +75,7 @@ export function Fork({ run, from, verb }: { run: Run; from: string[]; verb: stri
       verb={verb}
       subject={`(${run.id})`}
       path={url`v1/runs/${run.id}/fork`}
-      effect="A new run repeats this step, the steps after it and all that did not succeed. The others keep their results; if the new run is rolled back, it undoes them too."
+      effect="A new run repeats this step, the steps after it and all that did not succeed. The others keep their results; if the new run is rolled back, it undoes them too. If they can be undone, a parked run ends."
       fields={[
         { name: "from", label: "From step", required: true, options: from },
         { name: "input", json: true, hint: "JSON; empty keeps the input" },
@@ -120,7 +124,8 @@ export function Decisions({ run }: { run: Run }) {
       {stuck.map((step) => (
         <StuckStep run={run} step={step} />
       ))}
-      {run.state === "parked" && (
+      {awaitsEnding(run) && <Ending run={run} />}
+      {run.state === "parked" && !awaitsEnding(run) && (
         <Notice
           tone="warn"
           title="Parked until an operator decides"
@@ -136,6 +141,39 @@ export function Decisions({ run }: { run: Run }) {
         />
       )}
     </>
+  );
+}
+
+function Ending({ run }: { run: Run }) {
+  const common = {
+    subject: run.id,
+    body: { ids: [run.id] },
+    fields: [{ ...reason, required: false }],
+    problemOf: problemOfReport,
+  };
+
+  return (
+    <Notice
+      tone="warn"
+      title="Failed with steps that were not undone"
+      actions={
+        <>
+          <Operate
+            {...common}
+            verb="Keep steps"
+            path="v1/repairs/keep"
+            effect="The run ends with its error, and its steps stay done. You can then retry it."
+          />
+          <Operate
+            {...common}
+            verb="Roll back"
+            style="primary"
+            path="v1/repairs/rollback"
+            effect="The steps are undone, the last one first and back to a pivot. The run ends with its error, and you can then retry it."
+          />
+        </>
+      }
+    />
   );
 }
 
