@@ -321,7 +321,7 @@ func (w *world) handleRelease(o *owner, release *journal.Release) {
 		w.handleSuspend(o, release)
 	case journal.Panicked:
 		if w.hub.Panicked() {
-			w.errorf("the run is parked: its handler panics again and again: %s", release.Text)
+			w.errorf("the run is parked: its handler panics again and again: %s", strings.TrimPrefix(release.Text, journal.HandlerPanic))
 		}
 		w.enqueue("", w.grantLease)
 	case journal.Parked:

@@ -507,7 +507,7 @@ func (r *Run) HandlerPanicked(text string) bool {
 		return false
 	}
 
-	text = "its handler has panicked: " + text
+	text = journal.HandlerPanic + text
 	r.mu.Lock()
 	cancelled := r.cancelled
 	if !cancelled {

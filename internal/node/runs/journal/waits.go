@@ -30,6 +30,9 @@ const newerJournal = "written by a newer version"
 // ApprovalPrefix begins the name of the signals that carry an approval or a refusal.
 const ApprovalPrefix = "approve "
 
+// HandlerPanic begins the reason of a run whose handler has panicked.
+const HandlerPanic = "its handler has panicked: "
+
 // NoWorkerFits begins the reason of a run that is parked because all workers have refused a value of a step.
 const NoWorkerFits = "no worker fits step"
 
