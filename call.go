@@ -35,9 +35,9 @@ import (
 // On the same node, values that share no mutable memory are passed as they are, unless
 // [Config.EncodeAll] is set. All other values are encoded and decoded as between nodes.
 func (a *Action[In, Out]) Call(ctx context.Context, n *Node, on Target, in In) (Out, error) {
-	if err := ctx.Err(); err != nil {
+	if err := fault.NotSent(ctx, a.Name); err != nil {
 		var none Out
-		return none, fmt.Errorf("%w: %w", ErrInvalid, context.Cause(ctx))
+		return none, err
 	}
 
 	if err := n.api.BeforeChange(ctx, "Action.Call", useActionRun); err != nil {

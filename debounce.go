@@ -16,7 +16,8 @@ import (
 //
 // The raises of one event with one Key join one run until that run begins. The run has the ID of the first raise,
 // and the input and the labels of the last. Each raise returns a future of the run that it has joined. A later raise
-// makes the next run, which may begin before the earlier one has ended.
+// makes the next run, which may begin before the earlier one has ended. Raises for different tenants, which the option
+// [Key] names, never join one run.
 //
 // With Debounce, an [ID] names the raise: a repeated raise counts once, and returns the same run for as long as that
 // is kept. [Event.Find] finds the run by the ID of any of its raises. Debounce excludes [Delay] and [Signal].

@@ -44,7 +44,7 @@ var (
 	// ErrCancelled means that the run or command was cancelled.
 	ErrCancelled = fault.ErrCancelled
 
-	// ErrConflict means that the [ID] belongs to a run with another input or event. The command
+	// ErrConflict means that the [ID] belongs to a run with another input, [Key] or event. The command
 	// never ran.
 	ErrConflict = fault.ErrConflict
 
@@ -82,7 +82,8 @@ func (o Outcome) String() string {
 }
 
 // OutcomeOf returns the outcome of the command that returned err. It returns [OK] for nil, and
-// [Unknown] for an error that implies no outcome.
+// [Unknown] for an error that implies no outcome. A call, raise or submission whose context had
+// already ended is [NeverRan]; its error wraps the context's cause.
 func OutcomeOf(err error) Outcome {
 	if err == nil {
 		return OK
@@ -97,7 +98,7 @@ func OutcomeOf(err error) Outcome {
 		return Unknown
 	}
 
-	for _, e := range []error{ErrNoNode, ErrLeft, ErrOverloaded, ErrInvalid, ErrQueueTimeout, ErrRefused, ErrNoRun, ErrConflict} {
+	for _, e := range []error{ErrNoNode, ErrLeft, ErrOverloaded, ErrInvalid, ErrQueueTimeout, ErrRefused, ErrNoRun, ErrConflict, fault.ErrNotSent} {
 		if errors.Is(err, e) {
 			return NeverRan
 		}

@@ -78,10 +78,11 @@ func (c *Command) Decode(v any) error {
 // request. The Do and the Undo of a step have different keys; see [StepIdempotencyKey]. The key is empty
 // for a plain [Action.Call] and outside of handlers.
 //
-// If the raiser or submitter has chosen the ID, the key of a handler, step or task has a checksum of the run's or task's
-// input. So an ID that is used again after its retention or a deletion gets the same keys only with the same input.
+// If the raiser or submitter has chosen the ID, the key of a handler, step or task has a checksum of the work: of the run's
+// event or the task's executor and action, and of its tenant's [Key] and its input. So an ID that is used again, in another
+// executor or after its retention, gets the same keys only for the same work.
 //
-// DistGear chooses this key, and its form may change. It is unrelated to the key that [Key] and [WithKey] set for [Limits].
+// DistGear chooses this key, and its form may change. It is not the key that [Key] and [WithKey] set for [Limits].
 func IdempotencyKey(ctx context.Context) string {
 	key, _ := ctx.Value(runner.Key{}).(string)
 	return key

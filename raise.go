@@ -46,8 +46,11 @@ import (
 // of a durable event, waits for the future.
 func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...RaiseOption) (*Future[Out], error) {
 	o, err := parseRaiseOptions(opts)
-	if err := errors.Join(err, context.Cause(ctx)); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
+	}
+	if err := fault.NotSent(ctx, e.Name); err != nil {
+		return nil, err
 	}
 
 	if n.api.IsGuarded(ctx) {
@@ -69,6 +72,7 @@ func (e *Event[In, Out]) Raise(ctx context.Context, n *Node, in In, opts ...Rais
 	}
 
 	if e.Durable || n.isDurable(e.Name) {
+		o.setValueSums(b, in)
 		b = e.markInput(n, in, b)
 	} else if e.On == nil { // otherwise In is the handler's type
 		b = codec.MarkUntyped(b, in, MaxPayload)
@@ -114,7 +118,7 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 			}
 		}
 		if errors.Is(err, ErrConflict) && o.raising.Signal == "" {
-			if stored, ok := n.finder().DurableInput(ctx, kind, r.id); ok && n.types.SameAsStored(ctx, kind, e.inputType(), stored, b) {
+			if stored, ok := n.finder().DurableInput(ctx, kind, o.key, r.id); ok && n.types.SameAsStored(ctx, kind, e.inputType(), stored, b) {
 				return e.Find(ctx, n, r.id)
 			}
 		}
@@ -167,7 +171,13 @@ func (e *Event[In, Out]) Find(ctx context.Context, n *Node, id record.RunID) (*F
 // delayedRun identifies a run that is not durable while the raising node holds it back.
 type delayedRun struct{ event, id string }
 
-// reserveID returns ErrConflict if n holds back a raise of e with the same ID and another input,
+// delayedWork is what the ID of a delayedRun stands for.
+type delayedWork struct {
+	key   string
+	input []byte
+}
+
+// reserveID returns ErrConflict if n holds back a raise of e with the same ID and another input or key,
 // which no handling node knows of yet. The first delayed raise of an ID reserves it until release
 // is called. For any other raise, release does nothing.
 func (e *Event[In, Out]) reserveID(ctx context.Context, n *Node, in []byte, o raiseOptions) (release func(), err error) {
@@ -178,12 +188,12 @@ func (e *Event[In, Out]) reserveID(ctx context.Context, n *Node, in []byte, o ra
 	key := delayedRun{e.Name, o.id}
 	held, found := n.delayedInputs.Load(key)
 	if !found && o.delay > 0 {
-		if held, found = n.delayedInputs.LoadOrStore(key, in); !found {
+		if held, found = n.delayedInputs.LoadOrStore(key, delayedWork{o.key, in}); !found {
 			return func() { n.delayedInputs.Delete(key) }, nil
 		}
 	}
 
-	if was, ok := held.([]byte); ok && !n.types.SameInput(ctx, e.Name, e.inputType(), was, in) {
+	if was, ok := held.(delayedWork); ok && (was.key != o.key || !n.types.SameInput(ctx, e.Name, e.inputType(), was.input, in)) {
 		return nil, fault.Conflict(o.id)
 	}
 	return releaseNothing, nil

@@ -84,7 +84,7 @@ func (e *Event[In, Out]) raiseRepeatably(ctx context.Context, n *Node, in In, op
 	switch {
 	case err == nil:
 		return f.ID(), nil
-	case ctx.Err() != nil: // Raise may return ErrInvalid for an ended context, which would be final
+	case ctx.Err() != nil: // the attempt is repeated, whatever its error wraps
 		return "", context.Cause(ctx)
 	}
 	return "", err

@@ -31,15 +31,18 @@ type Tx interface{ Sink() txwork.Sink }
 // of [Event.Find] has the run's ID. The quiet time counts from when the ledger gets the raise.
 //
 // After an error the event is not part of the transaction, which should then be rolled back. Only the ledger
-// knows whether an [ID] belongs to a run with another input. A *shared.Tx then fails with [ErrConflict], and an
+// knows whether an [ID] belongs to a run with another input or [Key]. A *shared.Tx then fails with [ErrConflict], and an
 // outbox keeps the row as refused.
 func (e *Event[In, Out]) RaiseIn(ctx context.Context, tx Tx, in In, opts ...RaiseOption) (record.RunID, error) {
 	o, err := parseRaiseOptions(opts)
 	if tx == nil {
 		err = errors.Join(err, errors.New("the transaction is nil"))
 	}
-	if err := errors.Join(err, context.Cause(ctx)); err != nil {
+	if err != nil {
 		return "", fmt.Errorf("%w: %s: %w", ErrInvalid, e.Name, err)
+	}
+	if err := fault.NotSent(ctx, e.Name); err != nil {
+		return "", err
 	}
 
 	b, err := codec.Append(make([]byte, 0, initialPayloadCap), in)
@@ -55,6 +58,7 @@ func (e *Event[In, Out]) RaiseIn(ctx context.Context, tx Tx, in In, opts ...Rais
 	if !e.Durable && !n.isDurable(e.Name) {
 		return "", fmt.Errorf("%w: RaiseIn is for durable events, and %s is not known to be one: set Durable", ErrInvalid, e.Name)
 	}
+	o.setValueSums(b, in)
 	return n.raiseInto(ctx, sink, e.Name, e.Version, e.markInput(n, in, b), &o)
 }
 

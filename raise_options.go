@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/record"
 )
@@ -43,6 +44,13 @@ func (o *raiseOptions) applyAll(opts []RaiseOption) {
 	}
 }
 
+// setValueSums lets the hub recognize a repeat of a durable raise by the value of its input. payload encodes in.
+func (o *raiseOptions) setValueSums[In any](payload []byte, in In) {
+	if o.id != "" {
+		o.raising.ValueSums = nodeapi.PlainSums(payload, in)
+	}
+}
+
 // runSpec returns the durable run that the options describe. id is o.id, or else a generated one.
 func (o *raiseOptions) runSpec(event string, version int, id record.RunID, input []byte) *durable.RunSpec {
 	return &durable.RunSpec{
@@ -70,14 +78,19 @@ func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 
 // ID sets the ID of the run: at most 200 bytes, without slashes or spaces.
 //
-// Raising the event again with the same ID and an input of equal value returns the same run,
-// whichever node raises it. A different input fails with [ErrConflict]. For a durable event this
-// holds until [Event.Retain] has passed after the run's end: a day by default, however many runs
-// there are.
+// Raising the event again with the same ID, the same [Key] and an input of equal value returns the
+// same run, whichever node raises it. A different input or Key fails with [ErrConflict]. For a durable
+// event this holds until [Event.Retain] has passed after the run's end: a day by default, however many
+// runs there are.
 //
 // For any other event it holds while the node that ran it is a member and remembers the run: a node
 // remembers its latest 1 000 ended runs. Before a node begins such a run, it asks all others that
 // handle the event, which costs one round trip. It waits for a node that is silent until that node
 // is lost, and for the hub if its own session has lapsed, unless no other node handles the event.
 // After the hub's TTL and 5s more, the run is not begun, and the future fails with [ErrNoNode].
+//
+// The ID of a durable run fails with ErrConflict for any other event too. For one that is not durable,
+// the check costs a round trip to the hub. It is left out if no node handles a durable event, or if
+// the hub does not respond within a second. The hub does not know the runs that are not durable, so
+// another event may take their IDs. Both runs then have idempotency keys of their own.
 func ID(id string) RaiseOption { return idOption(id) }

@@ -17,7 +17,6 @@ import (
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
-	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/runs"
 	"github.com/distgear/distgear/internal/node/stepvalues"
 	"github.com/distgear/distgear/record"
@@ -133,6 +132,11 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 		return n.serveLimited(ctx, o, w, from, how)
 	}
 
+	hasChosenID := o.event && !o.durable && n.hasChosenID(w, how)
+	if hasChosenID && n.isDurableRunsID(ctx, w.Key) {
+		return n.refuseCommand(o, fault.Conflict(w.Key), 0), nil
+	}
+
 	o.inFlight.Add(1)
 	defer o.inFlight.Add(-1) // the handler may end this goroutine
 	if stepvalues.HasStoredInput(w) && isStep(w) {
@@ -149,7 +153,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 	c.fromDurableRun = how&fromDurableRun != 0
 	c.isStored = c.fromDurableRun
 	ctx.CommandKey, ctx.Scope = c.Key, o.scope
-	if o.event && !o.durable && n.hasChosenID(w, how) {
+	if hasChosenID {
 		ctx.CommandKey = n.markedKey(w)
 	}
 	if n.cfg.Tracer != nil {
@@ -168,12 +172,35 @@ func (n *Node) hasChosenID(w *wire.Command, how serveFlags) bool {
 	return how&reserved != 0 || n.endpoint == nil && w.Flags == wire.Event && w.Key != "" && !n.runs.HasGenerated(w.Key)
 }
 
+// isDurableRunsID reports whether the ledger has a run with the ID of a run that is to begin here and is not durable.
+// It asks only if a node handles a durable event. Without an answer it reports false: the event needs no hub.
+func (n *Node) isDurableRunsID(ctx context.Context, id string) bool {
+	const patience = time.Second
+
+	var mayExist bool
+	if s := n.session.Load(); s != nil {
+		mayExist = n.api.LeaseValid() && s.View().HandlesAny(durableKindPrefix)
+	} else {
+		for _, o := range n.offers.Load().byKind {
+			mayExist = mayExist || o.durable
+		}
+	}
+	if !mayExist || n.runs.Remembers(record.RunID(id)) {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	defer cancel()
+	return n.durableRuns.HasID(ctx, id)
+}
+
 // markedKey returns the idempotency key of such a run, which is not durable. It is separate from serve, whose stack
 // frame is retained while the handler waits.
 //
 //go:noinline
 func (n *Node) markedKey(w *wire.Command) string {
-	return w.Key + ids.Mark(n.api.SealingKey().HideSum(nodeapi.PayloadSum(w.Input), w.Key))
+	sum := ids.WorkSum("", w.Kind, w.Ticket.Key(), n.types.InputSum(w.Kind, w.Input))
+	return w.Key + ids.Mark(n.api.SealingKey().HideSum(sum, w.Key))
 }
 
 // serveOnce is serve for a command of a durable run. A large result is stored even if the owner is this node: the

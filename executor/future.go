@@ -17,7 +17,7 @@ import (
 type TaskID string
 
 // CurrentID returns the ID of the task that runs with ctx, or "" outside of tasks. To make an action
-// idempotent, use [distgear.IdempotencyKey]: an ID may stand for another input once it is forgotten.
+// idempotent, use [distgear.IdempotencyKey]: an ID may stand for other work once it is forgotten.
 func CurrentID(ctx context.Context) TaskID {
 	a := tasks.AttemptOf(ctx)
 	if a == nil {

@@ -24,8 +24,8 @@ type (
 	// with [Find], and is forgotten when it ends.
 	//
 	// Submitting a known ID again creates no new task: the future ends as the existing task does. If the
-	// action or the input differs, or the submission names another [Batch], the error is [distgear.ErrConflict].
-	// An ID is known until the [Retain] of its task is over.
+	// action, the input or the [Key] differs, or the submission names another [Batch], the error is
+	// [distgear.ErrConflict]. An ID is known until the [Retain] of its task is over.
 	ID string
 
 	// Delay is how long a task waits before it may start.

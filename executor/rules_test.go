@@ -347,7 +347,6 @@ func TestBadInput(t *testing.T) {
 		{"Retain", submit(executor.Retain(-1))},
 		{"are for Map", submit(executor.Ahead(3))},
 		{"Delay -1ns; Priority 200", errors.New("Delay -1ns; Priority 200: " + strings.ReplaceAll(fmt.Sprint(submit(executor.Delay(-1), executor.Priority(200))), "\n", "; "))},
-		{"told so", second(executor.Submit(over, ex, double, 1))},
 		{"needs Do", second(executor.Submit(ctx, ex, &distgear.Action[int, int]{Name: "x"}, 1))},
 		{"kind", second(executor.Submit(ctx, ex, &distgear.Action[int, int]{Do: double.Do}, 1))},
 		{"nil", second(executor.Submit[int, int](ctx, ex, nil, 1))},
@@ -370,6 +369,10 @@ func TestBadInput(t *testing.T) {
 		if c.err != nil && !errors.Is(c.err, distgear.ErrInvalid) && !strings.Contains(c.text, ";") {
 			t.Errorf("not ErrInvalid: %v", c.err)
 		}
+	}
+
+	if _, err := executor.Submit(over, ex, double, 1); !errors.Is(err, context.Cause(over)) || errors.Is(err, distgear.ErrInvalid) {
+		t.Errorf("with an ended context: %v", err)
 	}
 }
 

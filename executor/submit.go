@@ -14,7 +14,9 @@ import (
 	"github.com/distgear/distgear/internal/base/backoff"
 	"github.com/distgear/distgear/internal/base/codec"
 	"github.com/distgear/distgear/internal/base/durations"
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
+	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/node/heartbeat"
 	"github.com/distgear/distgear/internal/node/nodeapi"
 	"github.com/distgear/distgear/internal/node/tasks"
@@ -165,15 +167,16 @@ func (t *task[In, Out]) init(ctx context.Context, e *core, p *preparedAction[In,
 		return err
 	}
 	if id != "" {
-		spec.Sums = t.sums(id, in) // an ID comes with options, so spec is not shared
+		spec.Sums = t.sums(id, spec.Key, in) // an ID comes with options, so spec is not shared
 	}
 	t.job.Init(spec, id, p.action, t)
 	t.job.JoinTrace(ctx, e.api)
 	return nil
 }
 
-// sums returns the checksums by which a repeated submission of the task is recognized.
-func (t *task[In, Out]) sums(id string, in In) taskqueue.Sums {
+// sums returns the checksums by which a repeated submission of the task is recognized. The first is the mark of its
+// idempotency key.
+func (t *task[In, Out]) sums(id, key string, in In) (sums taskqueue.Sums) {
 	payload := t.raw
 	if t.prepared.inputAsIs {
 		var err error
@@ -181,7 +184,11 @@ func (t *task[In, Out]) sums(id string, in In) taskqueue.Sums {
 			payload = fmt.Appendf([]byte{codec.TagRaw}, "%#v", in)
 		}
 	}
-	return t.core.api.HideSums(id, nodeapi.PlainSums(payload, in))
+
+	for sum := range nodeapi.PlainSums(payload, in).All {
+		sums = sums.Add(ids.WorkSum(t.core.name, t.prepared.spec.Kind, key, sum))
+	}
+	return t.core.api.HideSums(id, sums)
 }
 
 // checkSize returns an error if an input or result of n bytes is too large to send.
@@ -283,10 +290,7 @@ func checkUsable(ctx context.Context, ex *Executor) error {
 	if ex.configErr != nil {
 		return ex.configErr
 	}
-	if ctx.Err() != nil {
-		return fmt.Errorf("%w: %w", distgear.ErrInvalid, context.Cause(ctx))
-	}
-	return nil
+	return fault.NotSent(ctx, ex.name)
 }
 
 // checkAccepting is checkUsable before a submission. It also refuses durable tasks that would not be stored, and

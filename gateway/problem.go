@@ -162,7 +162,7 @@ func problemOfRaise(err error, run record.RunID) *problem {
 	case causedBy(distgear.ErrCancelled):
 		p.Status, p.slug = http.StatusConflict, "cancelled"
 	case causedBy(distgear.ErrConflict):
-		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The run with this ID has another input, or is of another event"
+		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The run with this ID has another input or key, or is of another event"
 	case causedBy(distgear.ErrInvalid) && !reported:
 		p.Status, p.slug = http.StatusBadRequest, "bad-request"
 	case causedBy(distgear.ErrInvalid) && outcome != distgear.FailedDirty:
@@ -229,7 +229,7 @@ func problemOfTask(err error) *problem {
 	case is(distgear.ErrUnknown), is(distgear.ErrTimeout), is(context.DeadlineExceeded):
 		p.Status, p.slug, p.Outcome = http.StatusGatewayTimeout, "outcome-unknown", "unknown"
 	case is(distgear.ErrConflict):
-		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The task with this ID has another action, input or batch"
+		p.Status, p.slug, p.Title = http.StatusConflict, "conflict", "The task with this ID has another action, input, key or batch"
 	case is(executor.ErrState):
 		p.Status, p.slug = http.StatusConflict, "conflict"
 	case is(distgear.ErrInvalid):

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"reflect"
 	"slices"
@@ -22,12 +23,82 @@ func AppendIdentity[T any](dst []byte, v T) ([]byte, error) {
 }
 
 func appendIdentity(b []byte, v reflect.Value) (_ []byte, err error) {
+	v = indirect(v)
+	if isLeaf(v.Type()) {
+		data, err := JSON(v.Interface())
+		return append(b, data...), err
+	}
+
+	members, err := setMembers(v)
+	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.name, b.name) })
+	b = append(b, '{')
+	for i := 0; i < len(members) && err == nil; i++ {
+		b, err = appendIdentity(fmt.Appendf(b, ",%q:", members[i].name), members[i].value)
+	}
+	return append(b, '}'), err
+}
+
+// Sparse returns payload, which is the encoding of v, without the fields of structs that are zero. Unlike the result of
+// AppendIdentity it is JSON, so it can equal the payload of a script.
+func Sparse(payload []byte, v any) []byte {
+	if v == nil || len(payload) < 2 || payload[0] != TagJSON || payload[1] != '{' && payload[1] != '[' {
+		return payload
+	}
+	if sparse, err := appendSparse(append(make([]byte, 0, len(payload)), TagJSON), reflect.ValueOf(v)); err == nil {
+		return sparse
+	}
+	return payload
+}
+
+func appendSparse(b []byte, v reflect.Value) (_ []byte, err error) {
+	v = indirect(v)
+	if isLeaf(v.Type()) {
+		data, err := JSON(v.Interface())
+		return append(b, data...), err
+	}
+
+	brackets := "{}"
+	if v.Kind() == reflect.Slice || v.Kind() == reflect.Array {
+		brackets = "[]"
+	}
+
+	members, err := setMembers(v)
+	b = append(b, brackets[0])
+	for i := 0; i < len(members) && err == nil; i++ {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		switch name := members[i].name; {
+		case brackets == "[]":
+		case v.Kind() == reflect.Map && strings.HasPrefix(name, `"`):
+			b = append(append(b, name...), ':')
+		default:
+			b, _ = jsontext.AppendQuote(b, name) // a field's name and a number are valid UTF-8
+			b = append(b, ':')
+		}
+		b, err = appendSparse(b, members[i].value)
+	}
+	return append(b, brackets[1]), err
+}
+
+// indirect follows pointers and interfaces up to one that is nil.
+func indirect(v reflect.Value) reflect.Value {
 	for (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && !v.IsNil() {
 		v = v.Elem()
 	}
+	return v
+}
 
-	var members []member
-	switch k := v.Kind(); {
+// isLeaf reports whether a value of the type has no field that could be left out.
+func isLeaf(t reflect.Type) bool {
+	k := t.Kind()
+	return !IsObject(t) &&
+		(userjson.Marshals(reflect.PointerTo(t)) || k != reflect.Slice && k != reflect.Array && k != reflect.Map || isScalar(t.Elem().Kind()))
+}
+
+// setMembers returns the members of a value that is no leaf, without the fields that are zero.
+func setMembers(v reflect.Value) (members []member, err error) {
+	switch {
 	case IsObject(v.Type()):
 		fields, _ := userjson.Fields(v.Type())
 		for _, f := range fields {
@@ -35,10 +106,7 @@ func appendIdentity(b []byte, v reflect.Value) (_ []byte, err error) {
 				members = append(members, member{f.Name, value})
 			}
 		}
-	case userjson.Marshals(reflect.PointerTo(v.Type())), k != reflect.Slice && k != reflect.Array && k != reflect.Map, isScalar(v.Type().Elem().Kind()):
-		data, err := JSON(v.Interface())
-		return append(b, data...), err
-	case k == reflect.Map:
+	case v.Kind() == reflect.Map:
 		for entry := v.MapRange(); entry.Next() && err == nil; {
 			var name []byte
 			name, err = JSON(entry.Key().Interface())
@@ -49,13 +117,7 @@ func appendIdentity(b []byte, v reflect.Value) (_ []byte, err error) {
 			members = append(members, member{fmt.Sprint(i), v.Index(i)})
 		}
 	}
-
-	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.name, b.name) })
-	b = append(b, '{')
-	for i := 0; i < len(members) && err == nil; i++ {
-		b, err = appendIdentity(fmt.Appendf(b, ",%q:", members[i].name), members[i].value)
-	}
-	return append(b, '}'), err
+	return members, err
 }
 
 // A member is a field of a struct, an entry of a map, or an element of a list.

@@ -3,6 +3,7 @@ package codec
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"reflect"
 	"strconv"
@@ -77,6 +78,27 @@ func normalizeNumbers(v any) any {
 		}
 	}
 	return v
+}
+
+// Canonical returns bytes that are equal for all spellings of a JSON value, or text if that is not valid. The method
+// Canonicalize would round the numbers, and so make different ones equal.
+func Canonical(text jsontext.Value) []byte {
+	sorted := text.Clone()
+	if sorted.Format(jsontext.ReorderRawObjects(true), jsontext.PreserveRawStrings(false)) != nil {
+		return text
+	}
+
+	b, copied := make([]byte, 0, len(sorted)), 0
+	for d := jsontext.NewDecoder(bytes.NewBuffer(sorted)); ; {
+		token, err := d.ReadToken()
+		if err != nil { // the end
+			return append(b, sorted[copied:]...)
+		}
+		if token.Kind() == '0' {
+			number, end := token.String(), int(d.InputOffset())
+			b, copied = append(append(b, sorted[copied:end-len(number)]...), normalizeNumber(number)...), end
+		}
+	}
 }
 
 // normalizeNumber rewrites a JSON number as its significant digits and an exponent, so that 1, 1.0

@@ -1,13 +1,25 @@
 package ids
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"strings"
 )
 
 // An ID that a user has chosen becomes free again, and may then stand for other work. So idempotency keys have a mark
-// beside the ID, which is a checksum of the input.
+// beside the ID, which is a checksum of the work.
+
+// WorkSum returns the checksum of a run or task from that of its input. kind is the name of the event or action under
+// which the work was sent, and key that of its tenant. A run that is not durable has no executor.
+func WorkSum(executor, kind, key string, input uint64) uint64 {
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 128), input)
+	for _, name := range [...]string{executor, kind, key} {
+		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+	}
+	sum := sha256.Sum256(b)
+	return binary.LittleEndian.Uint64(sum[:])
+}
 
 // markSize is the length of a mark: a tilde and 16 hexadecimal digits.
 const markSize = 17

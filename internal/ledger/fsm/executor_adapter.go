@@ -33,7 +33,7 @@ func (s *State) wallTime() int64 { return max(s.now+s.drift, 0) }
 
 // executorCall converts c to the Call that an Executor takes.
 func (c *call) executorCall() work.Call {
-	x := work.Call{Op: c.op, Now: c.wallTime(), Ledger: c, Rules: c.rules, NoRoom: c.full}
+	x := work.Call{Executor: c.obj.name, Op: c.op, Now: c.wallTime(), Ledger: c, Rules: c.rules, NoRoom: c.full}
 	if c.refusesIDs {
 		x.NoRoom, x.NoMemory = true, true
 	}

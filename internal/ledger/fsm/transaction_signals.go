@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/work"
@@ -22,11 +24,12 @@ func (x *executor) checkSignalStep(c *work.Call, d *draft, run draftedTask, rais
 		return proto.Malformed
 	}
 	m.Sums = raise.SignalSums
-	if earlier, repeated := d.tasks[run]; repeated && (earlier.Kind != raise.Kind || earlier.Debounced) {
+	earlier, follows := d.tasks[run]
+	if follows && (earlier.Kind != raise.Kind || earlier.Debounced || work.AreOtherTenants(earlier.Key, raise.Key)) {
 		return proto.Conflicting
 	}
 
-	open, known, err := x.CheckSignal(c, run.id, raise.Kind, &m)
+	open, known, err := x.CheckSignal(c, run.id, raise.Kind, raise.Key, &m)
 	if err != nil {
 		return proto.Conflicting
 	}
@@ -40,6 +43,7 @@ func (x *executor) checkSignalStep(c *work.Call, d *draft, run draftedTask, rais
 	if d.signals[run] == nil {
 		d.signals[run] = &draftedSignals{byID: map[string]runlog.Message{}}
 	}
+	raise.Key = cmp.Or(earlier.Key, raise.Key)
 	d.tasks[run] = raise
 
 	drafted := d.signals[run]

@@ -51,7 +51,7 @@ func (c *call) checkExecutorStep(d *draft, st *step, x *executor) proto.Verdict 
 		return x.checkSignalStep(&submission, d, draftedTask{st.obj, id}, identity)
 	}
 	if earlier, repeated := d.tasks[draftedTask{st.obj, id}]; repeated {
-		return unless(earlier == identity, proto.Conflicting)
+		return unless(earlier.Admits(identity), proto.Conflicting)
 	}
 	if d.tasks == nil {
 		d.tasks = map[draftedTask]work.Identity{}

@@ -100,6 +100,7 @@ type Ledger interface {
 type Call struct {
 	proto.Rules
 
+	Executor string          // its name
 	Op       proto.Op        // zero: no operation
 	By       machine.Session // the session that sent the operation or has changed; 0: none
 	Now      int64           // executor time in ms; the hub's wall clock, as the log records it

@@ -39,12 +39,28 @@ type Identity struct {
 	Sum       uint64 // of the input of a run
 	Debounced bool   // the ID may not become that of a run
 
+	// Of a run, from proto.LevelStrict on.
+	Key       string
+	ValueSums taskqueue.Sums
+
 	Task taskqueue.Identity // zero for a run
 
 	// Of a raise with a signal: see CheckSignal.
 	Signal     string
 	SignalSums taskqueue.Sums
 	RaiseBytes int
+}
+
+// Admits reports whether a later submission with the same ID repeats the first one.
+func (first Identity) Admits(later Identity) bool {
+	if first.ValueSums.Overlap(later.ValueSums) {
+		later.Sum = first.Sum
+	}
+	if !first.Task.Excludes(later.Task) {
+		later.Task = first.Task
+	}
+	later.ValueSums = first.ValueSums
+	return first == later
 }
 
 // CheckSubmission returns an error unless submit would accept the single task in c after so many earlier ones.
@@ -88,6 +104,9 @@ func (x *Executor) CheckSubmission(c *Call, earlier int) (id string, identity Id
 			}
 		}
 		identity.Sum, identity.Debounced = x.raising.Sum(it.Val, c.Op.Key), x.raising.Debounce.Key != ""
+		if c.Strict {
+			identity.Key, identity.ValueSums = it.Spec.Key, x.raising.ValueSums
+		}
 	}
 
 	if err = x.queue.Admits(&it.Spec, earlier); err == nil && c.NoRoom {
@@ -96,17 +115,17 @@ func (x *Executor) CheckSubmission(c *Call, earlier int) (id string, identity Id
 	return id, identity, err
 }
 
-// CheckSignal returns ErrConflict if a raise of a kind cannot send m to the run with an ID. Otherwise it returns the run
-// that would keep the signal, which is an empty one if the raise begins it, and reports whether m is a repeat.
-func (x *Executor) CheckSignal(c *Call, id, kind string, m *runlog.Message) (open *runlog.Run, known bool, err error) {
+// CheckSignal returns ErrConflict if a raise of a kind and key cannot send m to the run with an ID. Otherwise it returns
+// the run that would keep the signal, which is an empty one if the raise begins it, and reports whether m is a repeat.
+func (x *Executor) CheckSignal(c *Call, id, kind, key string, m *runlog.Message) (open *runlog.Run, known bool, err error) {
 	defer x.dropCopies()
 	t := x.find(id)
 	if t == nil {
 		return &runlog.Run{}, false, nil
 	}
 
-	number, err := x.findSignal(c, t, m)
-	if t.Kind() != kind || errors.Is(err, taskqueue.ErrConflict) {
+	number, err := x.findRaisedSignal(c, t, kind, key, m)
+	if errors.Is(err, taskqueue.ErrConflict) {
 		return nil, false, taskqueue.ErrConflict
 	}
 	if open = x.runOf(t); open == nil || t.State == taskqueue.Ended {

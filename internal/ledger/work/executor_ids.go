@@ -2,7 +2,7 @@ package work
 
 import "github.com/distgear/distgear/internal/machine/taskqueue"
 
-// From proto.LevelStrict on, the ID of a user's task stands for its input too. The checksums are in Op.Key of the
+// From proto.LevelStrict on, the ID of a user's task stands for its input and key too. The checksums are in Op.Key of the
 // submission, which hubs and outboxes of release 0.5.0 pass over. They would refuse a further field of a spec.
 
 // idRules returns the rules for the IDs of an executor's tasks. Runs have rules of their own.
@@ -10,7 +10,7 @@ func idRules(c *Call, r role) taskqueue.IDRules {
 	if !c.Strict || r != roleTasks {
 		return taskqueue.IDRules{}
 	}
-	return taskqueue.IDRules{Strict: true, Retain: taskqueue.DurableRetain}
+	return taskqueue.IDRules{Strict: true, Executor: c.Executor, Retain: taskqueue.DurableRetain}
 }
 
 // comparesInputs reports whether the tasks that a call submits have taskqueue.Sums.

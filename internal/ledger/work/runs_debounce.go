@@ -18,8 +18,8 @@ import (
 // (docs/adr/overlap-and-debounce.md). All its entries are in the executor's table, and expire like the IDs of signals.
 const (
 	keyDebounce = "B"
-	keyOpenRun  = keyDebounce + "k" // + hash of the event and the key: number of the run, its latest start
-	keyJoined   = keyDebounce + "r" // + hash of a raise's ID: number of the run, sum of the input, ID of the run
+	keyOpenRun  = keyDebounce + "k" // + hash of the event, the key and maybe the tenant: number of the run, its latest start
+	keyJoined   = keyDebounce + "r" // + hash of a raise's ID: number of the run, sum of the input, ID of the run, NUL and ValueSums
 	keyFirstSum = keyDebounce + "f" // + hash of a run's ID: the same for its first raise; see keepFirstSum
 )
 
@@ -35,6 +35,16 @@ type debounceState struct {
 func openRunKey(kind, key string) string {
 	sum := sha256.Sum256(append(binenc.AppendBytes(nil, kind), key...))
 	return keyOpenRun + string(sum[:16])
+}
+
+// openRunKeyOf returns the key of the run that the submission may join. From proto.LevelStrict on, each tenant has its
+// own: the last raise would otherwise replace the input of another tenant's run.
+func (x *Executor) openRunKeyOf(c *Call, kind, tenant string) string {
+	key := openRunKey(kind, x.raising.Debounce.Key)
+	if open, _ := x.readOpenRun(key); !c.Strict || open != nil && open.Key() == tenant { // it is from before that level
+		return key
+	}
+	return openRunKey(key, tenant)
 }
 
 func joinedKey(id string) string {
@@ -61,33 +71,45 @@ func (x *Executor) isValidDebounce(c *Call) bool {
 	return d.Key == "" || len(d.Key) <= runlog.MaxDebounceKey && d.Quiet > 0 && x.raising.Signal == "" && c.Op.A&proto.SubmitForks == 0
 }
 
-// joinedRun returns the run that the raise with an ID has joined, or nil, and the sum of that raise's input.
-func (x *Executor) joinedRun(id string) (t *task, sum uint64) {
+// joinedRun returns the run that the raise with an ID has joined, or nil, and the sums of that raise's input.
+func (x *Executor) joinedRun(id string) (t *task, sums joinedSums) {
 	if !x.mayHaveJoined {
-		return nil, 0
+		return nil, sums
 	}
 	return x.readJoined(joinedKey(id))
 }
 
-func (x *Executor) readJoined(key string) (t *task, sum uint64) {
+// joinedSums are the checksums by which a debounced raise is recognized.
+type joinedSums struct {
+	input  uint64
+	values taskqueue.Sums
+}
+
+func (x *Executor) readJoined(key string) (t *task, sums joinedSums) {
 	value, ok := x.table.Get(key)
 	if !ok {
-		return nil, 0
+		return nil, sums
 	}
 
 	r := binenc.NewReader([]byte(value))
 	number, sum := r.Uvarint(), r.Fixed64()
-	if t = x.find(string(r.Rest())); t == nil || t.Number != number { // the run's ID may have been used again
-		return nil, 0
+	id, values, _ := strings.Cut(string(r.Rest()), "\x00")
+	if t = x.find(id); t == nil || t.Number != number { // the run's ID may have been used again
+		return nil, sums
 	}
-	return t, sum
+	return t, joinedSums{sum, taskqueue.Sums(values)}
 }
 
 // conflictsWithJoined reports whether a submitted run has the ID of a raise that has joined another run, and is no
 // repetition of that raise.
-func (x *Executor) conflictsWithJoined(it *taskqueue.Item[string]) bool {
-	t, sum := x.joinedRun(it.Spec.ID)
-	return t != nil && (x.raising.Debounce.Key == "" || t.Kind() != it.Spec.Kind || !x.raising.Repeats(sum, it.Val, nil))
+func (x *Executor) conflictsWithJoined(c *Call, it *taskqueue.Item[string]) bool {
+	t, sums := x.joinedRun(it.Spec.ID)
+	if t == nil {
+		return false
+	}
+
+	sameInput := x.raising.Repeats(sums.input, it.Val, nil) || x.raising.ValueSums.Overlap(sums.values)
+	return x.raising.Debounce.Key == "" || t.Kind() != it.Spec.Kind || c.Strict && t.Key() != it.Spec.Key || !sameInput
 }
 
 // readOpenRun returns the run that raises can join under a key of the table, or nil, and when it must begin at the
@@ -140,7 +162,7 @@ func (x *Executor) joinDebounced(c *Call) (done bool) {
 
 	t, _ := x.joinedRun(it.Spec.ID)
 	if t == nil {
-		key := openRunKey(it.Spec.Kind, x.raising.Debounce.Key)
+		key := x.openRunKeyOf(c, it.Spec.Kind, it.Spec.Key)
 		open, latest := x.readOpenRun(key)
 		if open == nil || c.NoRoom { // without room for its ID, the raise is refused as any other
 			it.Spec.NotBefore, _ = x.debounceTimes(0)
@@ -178,14 +200,17 @@ func (x *Executor) joinRun(c *Call, t *task, key string, oldLatest int64) {
 		t.Generated = false // the raiser may repeat this ID, so a hub without room must not shed the run
 	}
 
-	x.writeJoined(joinedKey(it.Spec.ID), t, x.raising.Sum(it.Val, nil), expiry)
+	x.writeJoined(joinedKey(it.Spec.ID), t, joinedSums{x.raising.Sum(it.Val, nil), x.raising.ValueSums}, expiry)
 	x.mayHaveJoined = true
 }
 
 // writeJoined is the inverse of readJoined.
-func (x *Executor) writeJoined(key string, t *task, sum uint64, expiry int64) {
-	value := binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), sum)
-	x.table.Put(key, string(value)+t.ID)
+func (x *Executor) writeJoined(key string, t *task, sums joinedSums, expiry int64) {
+	value := string(binary.LittleEndian.AppendUint64(binary.AppendUvarint(nil, t.Number), sums.input)) + t.ID
+	if sums.values != "" {
+		value += "\x00" + string(sums.values) // an ID has no control characters
+	}
+	x.table.Put(key, value)
 	x.expireAt(expiry, key)
 }
 
@@ -194,7 +219,7 @@ func (x *Executor) writeJoined(key string, t *task, sum uint64, expiry int64) {
 func (x *Executor) keepFirstSum(t *task, r *runlog.Run, expiry int64) {
 	key := firstSumKey(t.ID)
 	if kept, _ := x.readJoined(key); kept == nil {
-		x.writeJoined(key, t, r.Sum(), expiry)
+		x.writeJoined(key, t, joinedSums{input: r.Sum()}, expiry)
 	}
 }
 
@@ -203,15 +228,15 @@ func (x *Executor) repeatsFirstRaise(it *taskqueue.Item[string]) bool {
 	if !x.mayHaveJoined {
 		return false
 	}
-	t, sum := x.readJoined(firstSumKey(it.Spec.ID))
-	return t != nil && x.raising.Repeats(sum, it.Val, nil)
+	t, sums := x.readJoined(firstSumKey(it.Spec.ID))
+	return t != nil && x.raising.Repeats(sums.input, it.Val, nil)
 }
 
 // beginDebounce lets later raises join a run that was just raised, if the submission is debounced.
 func (x *Executor) beginDebounce(c *Call, t *task) {
 	if d := &x.raising.Debounce; d.Key != "" {
 		_, latest := x.debounceTimes(0)
-		x.writeOpenRun(c, openRunKey(t.Kind(), d.Key), t, latest)
+		x.writeOpenRun(c, x.openRunKeyOf(c, t.Kind(), t.Key()), t, latest)
 	}
 }
 

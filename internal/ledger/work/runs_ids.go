@@ -4,8 +4,36 @@ import (
 	"crypto/sha256"
 	"strings"
 
+	"github.com/distgear/distgear/internal/base/ids"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/machine/runlog"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
+
+// repeatsRun reports whether a submitted run is the known run with its ID.
+func (x *Executor) repeatsRun(c *Call, t *task, it *taskqueue.Item[string]) bool {
+	// The key of a child comes from its parent's code, which a deploy may change.
+	r := x.runOf(t)
+	if r == nil || t.Kind() != it.Spec.Kind || c.Strict && t.Key() != it.Spec.Key && !x.isChild(t.ID) {
+		return false
+	}
+	return x.raising.Repeats(r.Sum(), it.Val, c.Op.Key) || x.raising.ValueSums.Overlap(r.ValueSums()) || x.repeatsFirstRaise(it)
+}
+
+// AreOtherTenants reports whether a raise with a signal must not go to a run, given their keys. A sender of a signal need
+// not know the run's key, as it need not know its input.
+func AreOtherTenants(a, b string) bool { return a != b && a != "" && b != "" }
+
+// findRaisedSignal is findSignal for the signal of a raise. It also returns ErrConflict if the run is of another event,
+// or if the raise would get the result of another tenant's run.
+func (x *Executor) findRaisedSignal(c *Call, t *task, kind, key string, m *runlog.Message) (number uint64, err error) {
+	number, err = x.findSignal(c, t, m)
+	beginsRun := t.State == taskqueue.Ended && number == 0
+	if t.Kind() != kind || c.Strict && !beginsRun && AreOtherTenants(t.Key(), key) {
+		return 0, taskqueue.ErrConflict
+	}
+	return number, err
+}
 
 // raisedSignal returns the signal of the submission that is being applied.
 func (x *Executor) raisedSignal(c *Call) (m runlog.Message, ok bool) {
@@ -29,12 +57,17 @@ func (x *Executor) keySum(t *task, r *runlog.Run) uint64 {
 		if root == nil || x.runs[root.Number] == nil { // the root is not durable, and has marked the child's ID
 			return 0
 		}
-		r = x.runs[root.Number]
+		t, r = root, x.runs[root.Number]
 	}
 	if !r.MarksKeys() { // the root is from before the feature level
 		return 0
 	}
-	return r.Sum()
+
+	input := r.Sum()
+	if r.ValueSums() != "" {
+		input = r.ValueSums().First()
+	}
+	return ids.WorkSum(proto.RunsExecutor, t.Kind(), t.Key(), input)
 }
 
 // leaseExtension returns the runlog.LeaseFields of a run that is being leased, or nil if it needs none.

@@ -18,11 +18,14 @@ func (x *Executor) cutRaising(c *Call) (specs []byte, ok bool) {
 	}
 
 	x.raising, specs, ok = runlog.CutRaising(c.Op.Val)
+	if !c.Strict {
+		x.raising.ValueSums = ""
+	}
 	return specs, ok && x.keepsRuns() && c.Op.A&proto.SubmitRuns != 0 && c.Workflows && x.isValidDebounce(c)
 }
 
 // checkRuns returns an error if one of the submitted runs must not be raised. It is ErrConflict if a known
-// run has the same ID and another kind or input, and ErrEnded for a new child of a terminated run.
+// run has the same ID and another kind, key or input, and ErrEnded for a new child of a terminated run.
 func (x *Executor) checkRuns(c *Call) error {
 	x.reusedIDs = nil
 	for i := range x.items {
@@ -41,10 +44,10 @@ func (x *Executor) checkRuns(c *Call) error {
 
 		switch {
 		case t != nil:
-			if r := x.runOf(t); r == nil || t.Kind() != it.Spec.Kind || !x.raising.Repeats(r.Sum(), it.Val, c.Op.Key) && !x.repeatsFirstRaise(it) {
+			if !x.repeatsRun(c, t, it) {
 				return taskqueue.ErrConflict
 			}
-		case parent == nil && !it.Unarchived && x.conflictsWithJoined(it):
+		case parent == nil && !it.Unarchived && x.conflictsWithJoined(c, it):
 			return taskqueue.ErrConflict
 		case parent != nil && isTerminated(parent): // its owner has not heard of that yet
 			return taskqueue.ErrEnded
@@ -69,6 +72,7 @@ func (x *Executor) beginRuns(c *Call) {
 
 		r := x.ensureRun(t)
 		r.Begin(x.raising.Sum(x.items[i].Val, c.Op.Key))
+		r.SetValueSums(x.raising.ValueSums)
 		if c.Op.A&proto.SubmitForks != 0 {
 			r.Fork(slices.Clone(c.Op.Key))
 		}

@@ -141,10 +141,7 @@ func (x *Executor) raiseOrSignal(c *Call) (done bool) {
 // signalKnownRun gives the signal of a raise to the run t, or to a new run in its place if t has ended. If the
 // signal is a repetition, it only returns the number of the original.
 func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], m *runlog.Message) (repeated uint64, err error) {
-	if t.Kind() != it.Spec.Kind {
-		return 0, taskqueue.ErrConflict
-	}
-	if number, err := x.findSignal(c, t, m); number != 0 || err != nil {
+	if number, err := x.findRaisedSignal(c, t, it.Spec.Kind, it.Spec.Key, m); number != 0 || err != nil {
 		return number, err
 	}
 
@@ -153,6 +150,7 @@ func (x *Executor) signalKnownRun(c *Call, t *task, it *taskqueue.Item[string], 
 		x.revive(t)
 		r := x.ensureRun(t)
 		x.restartRun(c, t, r, &next)
+		r.SetValueSums(x.raising.ValueSums)
 		x.setKeys(t, r, sealed.KeysIn(it.Spec.Labels)...)
 		x.addFirstSignal(c, t, r)
 		return 0, nil

@@ -141,6 +141,7 @@ func (r *Run) extension() (b []byte) {
 	if r.handlerSum != 0 {
 		b = binenc.AppendUintField(b, tagHandlerSum, r.handlerSum)
 	}
+	b = appendSums(b, tagValueSums, r.valueSums)
 
 	var forks []byte
 	for _, id := range r.Forks() {
@@ -158,6 +159,7 @@ func (r *Run) restoreExtension(extension []byte) {
 	r.version = uint32(fields.RaisedVersion)
 	r.marksKeys, r.handlerSum = binenc.UintField(extension, tagMarksKeys) != 0, fields.HandlerSum
 	r.SetLabels(fields.Labels)
+	r.valueSums = sumsField(extension, tagValueSums)
 	if fields.EpochBase != 0 {
 		r.ensureExtra().epochBase = fields.EpochBase
 	}

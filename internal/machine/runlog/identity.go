@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/distgear/distgear/internal/base/binenc"
+	"github.com/distgear/distgear/internal/machine/taskqueue"
 )
 
 // This file has what keeps the IDs of a run, of its signals and of its requests for approval from standing for two
@@ -17,9 +18,30 @@ const (
 	tagEarlierRequests
 	tagRaisingSignalSums
 	tagHandlerSum
+	tagValueSums
 )
 
-// MarkKeys records that the idempotency keys of a new run are to have a checksum of the input.
+// SetValueSums records the Raising.ValueSums of a new run.
+func (r *Run) SetValueSums(sums taskqueue.Sums) { r.valueSums = sums }
+
+// ValueSums returns what SetValueSums has recorded, unless the run was encrypted anew since.
+func (r *Run) ValueSums() taskqueue.Sums { return r.valueSums }
+
+func appendSums(extension []byte, tag uint64, sums taskqueue.Sums) []byte {
+	if sums == "" {
+		return extension
+	}
+	return binenc.AppendField(extension, tag, string(sums))
+}
+
+func sumsField(extension []byte, tag uint64) taskqueue.Sums {
+	if sums, _ := binenc.Field(extension, tag); taskqueue.Sums(sums).IsValid() {
+		return taskqueue.Sums(sums)
+	}
+	return ""
+}
+
+// MarkKeys records that the idempotency keys of a new run are to have a checksum of the work.
 func (r *Run) MarkKeys() { r.marksKeys, r.handlerSum = true, 0 }
 
 // MarksKeys reports whether MarkKeys was called.

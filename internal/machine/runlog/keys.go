@@ -135,6 +135,7 @@ func (r *Run) Status() []byte { return r.readTalk().status }
 // Reseal applies a resealing, of which it keeps no bytes. Unless the run has Ended, the caller replaces the input.
 func (r *Run) Reseal(s *Resealing) {
 	r.sum = s.Sum
+	r.valueSums = "" // they are plain or under the old key, and would let the hub test guesses of the input
 	r.setJournal(nilIfEmpty(slices.Clone(s.Journal)))
 	if r.Ended() { // it is being undone
 		r.ensureExtra().input = slices.Clone(s.Input)

@@ -20,6 +20,10 @@ type Raising struct {
 	// Sums stand for the checksum of a sealed input, which differs at each raise. Each has eight bytes. A new run
 	// gets the first, and the raise repeats a run that has any of them.
 	Sums string
+
+	// ValueSums recognize the input in any spelling, and in any version of its type. Only a raise with a chosen ID has
+	// them, and they count from proto.LevelStrict on.
+	ValueSums taskqueue.Sums
 }
 
 // The tags of an encoded Raising. They are in the log.
@@ -37,13 +41,11 @@ func (r *Raising) Extension() (b []byte) {
 	if r.Signal != "" {
 		b = binenc.AppendField(b, tagRaisingSignal, r.Signal)
 	}
-	if r.SignalSums != "" {
-		b = binenc.AppendField(b, tagRaisingSignalSums, string(r.SignalSums))
-	}
+	b = appendSums(b, tagRaisingSignalSums, r.SignalSums)
 	if r.Sums != "" {
 		b = binenc.AppendField(b, tagRaisingSums, r.Sums)
 	}
-	return r.Debounce.appendFields(b)
+	return r.Debounce.appendFields(appendSums(b, tagValueSums, r.ValueSums))
 }
 
 // CutRaising parses the length and the Extension with which a submission begins, and returns the rest.
@@ -55,9 +57,7 @@ func CutRaising(submission []byte) (r Raising, rest []byte, ok bool) {
 	r.Labels = string(labels)
 	signal, _ := binenc.Field(extension, tagRaisingSignal)
 	r.Signal = string(signal)
-	if sums, _ := binenc.Field(extension, tagRaisingSignalSums); taskqueue.Sums(sums).IsValid() {
-		r.SignalSums = taskqueue.Sums(sums)
-	}
+	r.SignalSums, r.ValueSums = sumsField(extension, tagRaisingSignalSums), sumsField(extension, tagValueSums)
 	r.Debounce = parseDebounce(extension)
 	sums, _ := binenc.Field(extension, tagRaisingSums)
 	r.Sums = string(sums)

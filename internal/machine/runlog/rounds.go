@@ -95,7 +95,7 @@ func (r *Run) Restart(next *Raise) {
 	t, m := r.ensureTalk(), r.extra
 	m.signals = slices.DeleteFunc(m.signals, func(s Signal) bool { return !r.MayRaise(s.Number) })
 	m.summary, m.input, m.notes, t.status = nil, nil, nil, nil
-	r.flags, r.sum = 0, next.Sum
+	r.flags, r.sum, r.valueSums = 0, next.Sum, ""
 	r.SetLabels(next.Labels)
 
 	r.Continue(next.Version)

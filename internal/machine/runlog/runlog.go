@@ -93,8 +93,9 @@ type Run struct {
 	version   uint32    // see SetRaisedVersion
 	extra     *runExtra // nil for most runs
 
-	awaitedBy  uint64 // see AddWaiter
-	handlerSum uint64 // see SetHandlerSum; 0: it was not called
+	awaitedBy  uint64         // see AddWaiter
+	handlerSum uint64         // see SetHandlerSum; 0: it was not called
+	valueSums  taskqueue.Sums // see SetValueSums
 }
 
 // The flags of a Run.

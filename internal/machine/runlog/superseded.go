@@ -61,7 +61,7 @@ func (r *Run) Reinstate(old *Run) {
 	t.highestRound = max(t.highestRound, t.round)
 	t.round, t.firstRound, t.status = was.round, was.firstRound, was.status
 	r.flags, r.sum, r.version, m.notes = old.flags, old.sum, old.version, old.Notes()
-	r.marksKeys, r.handlerSum = old.marksKeys, old.handlerSum
+	r.marksKeys, r.handlerSum, r.valueSums = old.marksKeys, old.handlerSum, old.valueSums
 	r.SetLabels(old.Labels())
 	r.NoteInheritedSignals() // the raises of the run that is replaced must not get the result of this one
 }

@@ -9,7 +9,7 @@ import (
 var (
 	ErrNoTask         = errors.New("tasks: no such task, or it is not kept any more")
 	ErrFull           = errors.New("tasks: the executor is full")
-	ErrConflict       = errors.New("tasks: a task with this ID exists, and is for another action, input or batch")
+	ErrConflict       = errors.New("tasks: a task with this ID exists, and is for another action, input, key or batch")
 	ErrEnded          = errors.New("tasks: the task has ended")
 	ErrNotRetried     = errors.New("tasks: only a parked task, or one that failed, can be retried")
 	ErrNoSchedule     = errors.New("tasks: no such schedule")

@@ -42,13 +42,16 @@ func (s Sums) All(yield func(uint64) bool) {
 func (s Sums) IsValid() bool { return len(s)%SumSize == 0 && len(s) <= maxSums }
 
 // Contradict reports whether two values are known, and have no checksum in common.
-func (s Sums) Contradict(other Sums) bool {
+func (s Sums) Contradict(other Sums) bool { return s != "" && other != "" && !s.Overlap(other) }
+
+// Overlap reports whether two values have a checksum in common.
+func (s Sums) Overlap(other Sums) bool {
 	for rest := other; len(rest) >= SumSize; rest = rest[SumSize:] {
 		if s.has(rest[:SumSize]) {
-			return false
+			return true
 		}
 	}
-	return s != "" && other != ""
+	return false
 }
 
 func (s Sums) has(one Sums) bool {
@@ -81,7 +84,7 @@ func CutSums(list []byte) (s Sums, rest []byte) {
 type Identity struct {
 	Kind  string
 	Batch string
-	Sums  Sums // of the input
+	Sums  Sums // of the executor, the action, the key and the input
 }
 
 // Identity returns the identity of the task that s describes.
@@ -133,6 +136,10 @@ func (t *Task[V]) sums() Sums {
 type IDRules struct {
 	// Strict compares batches too, and keeps a batch that has a failure or is unread.
 	Strict bool
+
+	// Executor is the name that goes into the idempotency keys of scheduled tasks, since another executor may have a
+	// schedule of the same name. Empty: those keys have no mark.
+	Executor string
 
 	// Retain is how long a task whose ID was chosen is kept if neither its Spec nor the Limits say, in ms.
 	// 0: as any other task.

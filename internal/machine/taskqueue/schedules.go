@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/distgear/distgear/internal/base/ids"
 	"github.com/distgear/distgear/internal/machine"
 )
 
@@ -305,6 +306,9 @@ func (m *Machine[V]) submitScheduled(out *Out[V], s *Schedule[V], id string, at 
 	}
 	if m.findAnywhere(spec.ID) != nil {
 		return
+	}
+	if m.idRules.Executor != "" { // the ID has the time, so it never comes again with another input
+		spec.Sums = Sums("").Add(ids.WorkSum(m.idRules.Executor, spec.Kind, spec.Key, 0))
 	}
 
 	t := &Task[V]{}

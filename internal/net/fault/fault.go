@@ -23,6 +23,7 @@
 package fault
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,10 +50,22 @@ var (
 	ErrSuspended    = errors.New("distgear: the run goes on later, or elsewhere")
 )
 
-// Conflict returns the ErrConflict for a raise with the ID of a run that has another input or
+// ErrNotSent is wrapped by the errors of NotSent.
+var ErrNotSent = errors.New("distgear: nothing was sent")
+
+// NotSent returns the error of a call whose context has ended before the call, or nil if it has not. Nothing is wrong
+// with such a call, so the error is not ErrInvalid.
+func NotSent(ctx context.Context, what string) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s: %w", ErrNotSent, what, context.Cause(ctx))
+}
+
+// Conflict returns the ErrConflict for a raise with the ID of a run that has another input, key or
 // event.
 func Conflict(id string) error {
-	err := fmt.Errorf("%w: run %s has another input, or is of another event: raise with another ID, or with the input that it has", ErrConflict, id)
+	err := fmt.Errorf("%w: run %s has another input or Key, or is of another event: raise with another ID, or with the input and the Key that it has", ErrConflict, id)
 	return Marked(err, Mark{NeverRan: true, Permanent: true})
 }
 

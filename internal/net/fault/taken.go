@@ -7,7 +7,7 @@ func Taken(text string) error { return takenError(text) }
 
 // TaskConflict returns the ErrConflict for a task whose ID belongs to another task.
 func TaskConflict(id string) error {
-	return Taken(fmt.Sprintf("task %q has another action, input or batch: submit with another ID, or as it was submitted", id))
+	return Taken(fmt.Sprintf("task %q has another action, input, Key or batch: submit with another ID, or as it was submitted", id))
 }
 
 type takenError string

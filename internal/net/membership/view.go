@@ -30,6 +30,16 @@ type View struct {
 // not modify the slice.
 func (v *View) Handling(kind string) []*members.Member { return v.handling[kind] }
 
+// HandlesAny reports whether an alive member handles a kind with a prefix.
+func (v *View) HandlesAny(prefix string) bool {
+	for kind := range v.handling {
+		if strings.HasPrefix(kind, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // HandlesPrefixed reports whether Handling(prefix+kind) has a member. It does not allocate.
 func (v *View) HandlesPrefixed(prefix, kind string) bool {
 	var space [160]byte

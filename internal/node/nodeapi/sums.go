@@ -13,14 +13,11 @@ import (
 
 // PlainSums returns the checksums by which a repeated value is recognized. payload is the encoding of v.
 //
-// The first is equal for all versions of v's type that have the same fields set. The last is PayloadSum, so that a Go
-// value matches the one that a script sends.
+// The first is equal for all versions of v's type that have the same fields set. The last is PayloadSum. So a Go value
+// matches the one that a script sends, with all its zero fields or with none.
 func PlainSums[T any](payload []byte, v T) (sums taskqueue.Sums) {
-	mayHaveFields := len(payload) > 1 && payload[0] == codec.TagJSON && (payload[1] == '{' || payload[1] == '[')
-	if mayHaveFields {
-		if identity, err := codec.AppendIdentity(nil, v); err == nil {
-			sums = sums.Add(checksum(identity))
-		}
+	if sparse := codec.Sparse(payload, v); !bytes.Equal(sparse, payload) {
+		sums = sums.Add(PayloadSum(sparse))
 	}
 	return sums.Add(PayloadSum(payload))
 }
@@ -35,18 +32,12 @@ func PayloadSum(payload []byte) uint64 {
 	}
 
 	text := jsontext.Value(bytes.TrimSpace(payload[1:]))
-	switch text.Kind() {
-	case '"': // a Go string is a raw payload
+	if text.Kind() == '"' { // a Go string is a raw payload
 		if raw, err := jsontext.AppendUnquote([]byte{codec.TagRaw}, text); err == nil {
 			return checksum(raw)
 		}
-	case '{', '[':
-		// Canonicalize would round the numbers, and so make different ones equal.
-		if sorted := text.Clone(); sorted.Format(jsontext.ReorderRawObjects(true), jsontext.PreserveRawStrings(false)) == nil {
-			return checksum(sorted)
-		}
 	}
-	return checksum(text)
+	return checksum(codec.Canonical(text))
 }
 
 func checksum(b []byte) uint64 {

@@ -190,10 +190,10 @@ func addStatus(rec *record.Run, v *runlog.View) {
 }
 
 // DurableInput returns the whole input of a durable run of the event, as JSON. It returns false if
-// the run cannot be read, is of another event, or has ended and was too large to keep its input.
-func (f Finder) DurableInput(ctx context.Context, event string, id record.RunID) (json.RawMessage, bool) {
+// the run cannot be read, has another event or key, or has ended and was too large to keep its input.
+func (f Finder) DurableInput(ctx context.Context, event, key string, id record.RunID) (json.RawMessage, bool) {
 	v, err := f.Durable.Inspect(ctx, string(id))
-	if err != nil || v.Kind != event || v.MissingKey != "" {
+	if err != nil || v.Kind != event || v.Key != key || v.MissingKey != "" {
 		return nil, false
 	}
 	if len(v.Input) > 0 || len(v.Summary) == 0 {

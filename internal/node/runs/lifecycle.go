@@ -40,9 +40,10 @@ func (r *Run) Begin(h *Host, id record.RunID, inv *Invocation) error {
 	return r.acceptLease(inv.Lease)
 }
 
-// SameInvocation reports whether inv has the event and the input that the run began with.
+// SameInvocation reports whether inv has the event, the key and the input that the run began with.
 func (r *Run) SameInvocation(inv *Invocation) bool {
-	return r.event == inv.Event && (bytes.Equal(r.input, inv.Input) || inv.Compare != nil && inv.Compare.Same(r.input, inv.Input))
+	return r.event == inv.Event && (r.key == inv.LimitKey || r.nested) &&
+		(bytes.Equal(r.input, inv.Input) || inv.Compare != nil && inv.Compare.Same(r.input, inv.Input))
 }
 
 // Host returns the node that handles the run.

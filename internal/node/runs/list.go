@@ -81,7 +81,7 @@ func (f Finder) beginListing(ctx context.Context, q record.Query, cursor string)
 
 	l := &listing{
 		Finder: f, filter: filter(q), began: time.Now(), resumed: cursor != "",
-		offered: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}, onNodes: map[record.RunID]*nodeRun{}, taken: map[record.RunID]bool{},
+		inLedger: map[uint64]struct{}{}, onNodes: map[record.RunID]*nodeRun{}, taken: map[record.RunID]bool{},
 	}
 	var err error
 	if l.at, err = parseCursor(cursor, l.filter.checksum()); err != nil {
@@ -171,9 +171,6 @@ func (l *listing) readLedger(ctx context.Context, q *ledgerCursor) {
 
 	q.tasks, q.after = append(q.tasks, page.Tasks...), page.Next
 	q.done = q.after == ""
-	for i := range page.Tasks {
-		l.offered[record.RunID(page.Tasks[i].ID)] = true
-	}
 }
 
 // beginNodes makes the live nodes' next pages those after a place.
@@ -215,8 +212,8 @@ func (l *listing) readNodes(ctx context.Context) {
 
 func (l *listing) addFromNode(n *nodeRun) {
 	// Earlier owners of a durable run may remember it too.
-	if known := l.onNodes[n.ID]; known == nil || !known.Started.After(n.Started) {
-		l.onNodes[n.ID] = n
+	if known := l.onNodes[n.key()]; known == nil || !known.Started.After(n.Started) {
+		l.onNodes[n.key()] = n
 	}
 	if l.at.nodes == (listCursor{}) || n.place().compare(l.at.nodes) > 0 {
 		l.fromNodes = append(l.fromNodes, n)

@@ -32,9 +32,8 @@ type listing struct {
 	at      listPlace // the runs up to here are taken
 	resumed bool      // the listing has begun at a cursor
 
-	queries  []*ledgerCursor       // the queries of the ledger that have runs or further pages
-	offered  map[record.RunID]bool // the runs that the ledger has listed, until they are taken
-	inLedger map[uint64]struct{}   // the numbers of the runs that were taken outside the ledger's archive
+	queries  []*ledgerCursor     // the queries of the ledger that have runs or further pages
+	inLedger map[uint64]struct{} // the numbers of the runs that were taken outside the ledger's archive
 
 	nodes        []nodeCursor              // the nodes that have further pages
 	skippedNodes bool                      // their runs before the cursor were not read
@@ -74,6 +73,15 @@ type nodeCursor struct {
 type nodeRun struct {
 	record.Run
 	durable bool
+}
+
+// key returns the run's key in the maps of a listing. A run that is not durable may have the ID of a durable one, and
+// is then listed beside it.
+func (r *nodeRun) key() record.RunID {
+	if r.durable {
+		return r.ID
+	}
+	return r.ID + " " // no ID has a space
 }
 
 func (r *nodeRun) place() listCursor { return listCursor{r.Started.UnixNano(), r.ID} }
@@ -192,7 +200,6 @@ func (l *listing) takeFromLedger(q *ledgerCursor) bool {
 	t := &q.tasks[0]
 	q.tasks = q.tasks[1:]
 	l.passLedger(placeOfTask(t))
-	delete(l.offered, record.RunID(t.ID))
 
 	// A run comes again if it has moved to the archive.
 	if _, listed := l.inLedger[t.Number]; listed {
@@ -241,11 +248,11 @@ func (l *listing) takeFromNodes() (record.Run, bool) {
 	n := l.fromNodes[0]
 	l.fromNodes, l.at.nodes = l.fromNodes[1:], n.place()
 
-	if n.durable || l.offered[n.ID] {
+	if n.durable {
 		l.leftToLedger = append(l.leftToLedger, n)
 		return n.Run, false
 	}
-	return n.Run, l.markTaken(n.ID)
+	return n.Run, l.markTaken(n.key())
 }
 
 // unlistedByLedger returns the durable runs for which a node's record must do, unless they are taken: the ledger

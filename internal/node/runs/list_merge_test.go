@@ -15,7 +15,7 @@ import (
 func listingWith(tasks ...proto.TaskState) *listing {
 	return &listing{
 		began: time.Unix(100, 0), queries: []*ledgerCursor{{tasks: tasks, done: true}},
-		offered: map[record.RunID]bool{}, inLedger: map[uint64]struct{}{}, onNodes: map[record.RunID]*nodeRun{}, taken: map[record.RunID]bool{},
+		inLedger: map[uint64]struct{}{}, onNodes: map[record.RunID]*nodeRun{}, taken: map[record.RunID]bool{},
 	}
 }
 

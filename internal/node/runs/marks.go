@@ -8,8 +8,8 @@ import (
 	"github.com/distgear/distgear/internal/node/runs/journal"
 )
 
-// The ID of a run becomes free again, and may then be raised with another input. So if the raiser has chosen the ID,
-// the keys of the steps have a mark of the input: run/plan/step~MARK/do. See docs/adr/ids.md.
+// The ID of a run becomes free again, and may then be raised for other work. So if the raiser has chosen the ID,
+// the keys of the steps have a mark of the work: run/plan/step~MARK/do. See docs/adr/ids.md.
 
 // markedKey returns the key of a step's Do with a mark.
 func markedKey(key, mark string) string {

@@ -79,7 +79,7 @@ func (g *Registry) NewID() record.RunID {
 }
 
 // Begin initializes r as the run of an invocation and registers it. If a run with the same ID is
-// known, Begin returns that run instead, or a conflict if its event or input differs. A durable run
+// known, Begin returns that run instead, or a conflict if its event, key or input differs. A durable run
 // replaces the run of an earlier lease; if it cannot be resumed here, the error is
 // fault.ErrSuspended.
 func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {

@@ -84,6 +84,13 @@ func (g *Registry) Has(id record.RunID) bool {
 	return g.runs[id] != nil || g.reserved[id] != nil
 }
 
+// Remembers reports whether this node has a run with an ID.
+func (g *Registry) Remembers(id record.RunID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.runs[id] != nil
+}
+
 // Reserve returns when this node has the run with an ID, or may begin it. The caller must release the reservation.
 //
 // The error is a *Detour if another node has the run. It wraps fault.ErrNoNode if a rival or the hub has not

@@ -16,6 +16,7 @@ import (
 	"github.com/distgear/distgear/internal/net/fault"
 	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/transport/wire"
+	"github.com/distgear/distgear/internal/node/nodeapi"
 )
 
 // kindSameInput asks a node whether two inputs of an event have the same value.
@@ -55,6 +56,26 @@ func (c *Checker) SameInput(ctx context.Context, event string, t reflect.Type, a
 		return same
 	}
 	return codec.Same(t, a, b)
+}
+
+// InputSum returns a checksum of the value that this node's handler of an event reads from a payload. It is the same for
+// all versions of the type that have the same fields set.
+func (c *Checker) InputSum(event string, payload []byte) (sum uint64) {
+	defer func() {
+		if recover() != nil { // the handler reports the panic of the user's type
+			sum = nodeapi.PayloadSum(payload)
+		}
+	}()
+
+	if t := c.InputType(event); t != nil {
+		if v := reflect.New(t).Interface(); codec.DecodeAny(payload, v) == nil {
+			// A type may encode less than it decodes.
+			if sparse := codec.Sparse(payload, v); codec.Same(t, payload, sparse) {
+				return nodeapi.PayloadSum(sparse)
+			}
+		}
+	}
+	return nodeapi.PayloadSum(payload)
 }
 
 // askSameInput has a node that handles the event compare two inputs.

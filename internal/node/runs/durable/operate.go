@@ -105,6 +105,13 @@ func (c *Client) Inspect(ctx context.Context, id string) (runlog.View, error) {
 	return v, err
 }
 
+// HasID reports whether the ledger has answered that an ID is that of a run, or of a raise that has joined one.
+func (c *Client) HasID(ctx context.Context, id string) bool {
+	_, err := c.readView(ctx, id, "")
+	_, joined := errors.AsType[*fault.JoinedError](err)
+	return err == nil || joined
+}
+
 // readView returns a run as the ledger has it. With the key of a resealing, Untaken has the pending signals for that.
 func (c *Client) readView(ctx context.Context, id string, resealWith sealed.KeyID) (runlog.View, error) {
 	answer, err := c.do(ctx, id, proto.Op{Verb: proto.VerbTaskWatch, A: proto.ReadRun, Key: []byte(id), Val: []byte(resealWith)}, true)

@@ -148,7 +148,7 @@ const (
 )
 
 // Raise raises a run and returns once it is in the ledger. After nil, to receives the outcome.
-// Raise returns fault.ErrConflict if a run with the same ID has another input or event.
+// Raise returns fault.ErrConflict if a run with the same ID has another input, key or event.
 //
 // While the hub's disk is full, Raise returns fault.ErrOverloaded, unless the run is a step of a
 // plan: then it waits.
@@ -296,7 +296,7 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	why := taskqueue.ErrorFromNumber(o.Aux)
 	switch {
 	case errors.Is(why, taskqueue.ErrConflict) && w.spec != nil && w.spec.Signal != "":
-		w.fail(fault.Taken("run " + w.id + " is of another event, or has had a signal with this ID and another name or value"))
+		w.fail(fault.Taken("run " + w.id + " has another event or Key, or has had a signal with this ID and another name or value"))
 	case errors.Is(why, taskqueue.ErrConflict):
 		w.fail(fault.Conflict(w.id))
 	case errors.Is(why, taskqueue.ErrTooManySignals):

@@ -30,6 +30,7 @@ func (c *Client) Seal(r *RunSpec) error {
 	}
 	r.isFinal = true
 	c.hideSignalSums(r)
+	r.ValueSums = c.node.HideSums(r.ID, r.ValueSums)
 
 	if r.sealedBy = sealed.KeyOf(r.Input); r.sealedBy != "" { // the input of a schedule or a fork is sealed already
 		return nil
@@ -124,7 +125,7 @@ func (c *Client) startRaise(ctx context.Context, w *runWatch) (*runWatch, error)
 		return w, conflict
 	case err != nil:
 		return w, fmt.Errorf("%w: run %s exists, and its input cannot be compared: %w", fault.ErrNoNode, r.ID, err)
-	case v.Kind != r.Kind:
+	case v.Kind != r.Kind, v.Key != r.Key && !isNested(r.ID):
 		return w, conflict
 	case v.MissingKey != "":
 		return w, fmt.Errorf("%w: run %s exists, and its input cannot be compared: %w", fault.ErrInvalid, r.ID, &seal.MissingKeyError{ID: v.MissingKey})

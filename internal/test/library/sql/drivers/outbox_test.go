@@ -698,3 +698,33 @@ func TestOutbox_InABubble(t *testing.T) {
 		}
 	})
 }
+
+func TestOutbox_ComparesValuesAndKeys(t *testing.T) {
+	everywhere(t, func(t *testing.T, d *database, cfg distgear.Config) {
+		type before struct{ A int }
+		type after struct{ A, B int }
+		ctx, s := t.Context(), newShop()
+		n := s.join(t, cfg)
+		producer := open(t, onlyWrites, n, d.db)
+
+		oldEvent, newEvent := &distgear.Event[before, int]{Name: "unhandled", Durable: true}, &distgear.Event[after, int]{Name: "unhandled", Durable: true}
+		d.commit(t, producer, func(tx *transaction) error {
+			return errors.Join(
+				errorOf(oldEvent.RaiseIn(ctx, tx, before{A: 1}, distgear.ID("run"))),
+				errorOf(newEvent.RaiseIn(ctx, tx, after{A: 1}, distgear.ID("run"))),
+				errorOf(oldEvent.RaiseIn(ctx, tx, before{A: 1}, distgear.ID("keyed"), distgear.Key("ann"))),
+				errorOf(oldEvent.RaiseIn(ctx, tx, before{A: 1}, distgear.ID("keyed"), distgear.Key("bob"))),
+				errorOf(executor.SubmitIn(ctx, tx, jobs(n), s.ship, "", executor.ID("task"), executor.Key("ann"), executor.Delay(time.Hour))),
+				errorOf(executor.SubmitIn(ctx, tx, jobs(n), s.ship, "", executor.ID("task"), executor.Key("bob"))),
+				errorOf(executor.SubmitIn(ctx, tx, jobs(n), s.ship, "behind")))
+		})
+
+		box := open(t, outbox.Config{}, n, d.db)
+		s.await(t, "behind")
+		refused, err := box.Refused(ctx)
+		check(t, err)
+		if len(refused) != 2 || refused[0].ID != "keyed" || refused[1].ID != "task" {
+			t.Fatalf("refused: %+v", refused)
+		}
+	})
+}
