@@ -84,11 +84,12 @@ func (g *Registry) Has(id record.RunID) bool {
 	return g.runs[id] != nil || g.reserved[id] != nil
 }
 
-// Remembers reports whether this node has a run with an ID.
+// Remembers reports whether this node has a run with an ID that is not durable. A durable one does not count, since the
+// node may drop it at any moment, even after its raiser has the result.
 func (g *Registry) Remembers(id record.RunID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.runs[id] != nil
+	return g.runs[id] != nil && g.runs[id].durable == nil
 }
 
 // Reserve returns when this node has the run with an ID, or may begin it. The caller must release the reservation.
