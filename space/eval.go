@@ -28,7 +28,7 @@ const evalMemory = time.Hour
 //
 // A task writes one entry even if it runs again because its worker was lost. For that, the map
 // "NAME/evaluated" remembers the task's ID and input for an hour, where NAME is that of the space. Another
-// task with the same ID and input writes nothing during that time.
+// task of that executor with the same ID and input writes nothing during that time.
 func Eval[In, T any](s *Space[T], a *distgear.Action[In, T], opts ...WriteOption) *distgear.Action[In, struct{}] {
 	live := &distgear.Action[In, struct{}]{
 		Name: a.Name, Idempotent: a.Idempotent, Timeout: a.Timeout, Heartbeat: a.Heartbeat, Retries: a.Retries, Backoff: a.Backoff,

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/distgear/distgear"
 	"github.com/distgear/distgear/executor"
+	"github.com/distgear/distgear/internal/test/testkit"
 	"github.com/distgear/distgear/shared"
 	"github.com/distgear/distgear/space"
 )
@@ -42,19 +44,26 @@ func TestWrite_ValuesThatWouldBeLost(t *testing.T) {
 }
 
 // evalOnce runs the task "same" of a version whose input is of type In.
-func evalOnce[In any](t *testing.T, n *distgear.Node, version string, in In) {
+func evalOnce[In any](t *testing.T, n *distgear.Node, in In) {
 	t.Helper()
-	live := space.Eval(space.New[int](n, "results"), &distgear.Action[In, int]{Name: "one", Do: func(context.Context, In) (int, error) { return 1, nil }})
-	ex := executor.Config{Durable: true, Retain: time.Millisecond}.New(n, version)
+	var hasRun atomic.Bool
+	live := space.Eval(space.New[int](n, "results"), &distgear.Action[In, int]{Name: "one", Do: func(context.Context, In) (int, error) {
+		hasRun.Store(true)
+		return 1, nil
+	}})
+	ex := executor.Config{Durable: true, Retain: time.Millisecond}.New(n, "evaluations")
 
 	working, stop := context.WithCancel(t.Context())
 	worker := later(func() (any, error) { return nil, ex.Work(working, 1, live) })
 	defer func() { stop(); _, _ = worker() }()
 
-	future, err := executor.Submit(t.Context(), ex, live, in, executor.ID("same"))
-	must(t, err)
-	_, err = future.Wait(t.Context())
-	must(t, err)
+	testkit.Eventually(t, "that the ID is free, and the task runs", func() bool {
+		future, err := executor.Submit(t.Context(), ex, live, in, executor.ID("same"))
+		must(t, err)
+		_, err = future.Wait(t.Context())
+		must(t, err)
+		return hasRun.Load()
+	})
 }
 
 func TestEval_InputOfAnotherVersion(t *testing.T) {
@@ -63,8 +72,8 @@ func TestEval_InputOfAnotherVersion(t *testing.T) {
 	a := join(t, distgear.Config{Name: "a", Serve: "127.0.0.1:0"})
 	b := join(t, distgear.Config{Name: "b", Hub: a.HubURL()})
 
-	evalOnce(t, a, "first", first{Row: 1, Seat: 2})
-	evalOnce(t, b, "second", second{Row: 1, Seat: 2})
+	evalOnce(t, a, first{Row: 1, Seat: 2})
+	evalOnce(t, b, second{Row: 1, Seat: 2})
 	if count, err := space.New[int](a, "results").Count(t.Context()); count != 1 || err != nil {
 		t.Errorf("%d entries, %v", count, err)
 	}
