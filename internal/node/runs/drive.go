@@ -168,6 +168,7 @@ type stepState struct {
 	due             int64  // durable: when the wait ends, likewise; 0: at once
 	firstSent       int64  // with Backoff.Total: when the first attempt was sent, likewise
 	timer           *time.Timer
+	stoppedWaits    uint32        // how often stopWaiting was called
 	progress        *stepProgress // nil unless an attempt has reported any
 	misfit          *stepMisfit   // nil unless a worker has refused its values
 	leave           *stepLeave    // of the next or the latest attempt; nil unless the action has limits
@@ -194,6 +195,7 @@ type stepState struct {
 // stopWaiting cancels the step's wait for its input or its next attempt.
 func (t *stepState) stopWaiting() {
 	t.waiting, t.lacksWorker, t.pausesLong, t.due = false, false, false, 0
+	t.stoppedWaits++
 	if t.awaitsLeave() {
 		t.leave.drop()
 	}
@@ -540,11 +542,13 @@ func (d *drive) retryAfter(i int, wait time.Duration, try func(int)) {
 		return
 	}
 
+	// A timer that has fired may wait for the lock while its wait is stopped and the next begins, such as that of the undo.
+	stopped := t.stoppedWaits
 	t.timer = time.AfterFunc(wait, func() {
 		if !d.enter() {
 			return
 		}
-		if t.waiting {
+		if t.waiting && t.stoppedWaits == stopped {
 			t.stopWaiting()
 			try(i)
 		}
