@@ -73,7 +73,7 @@ func (a *Activity) Append(b []byte) []byte {
 }
 
 // ParseReport returns the parts of the Body of a Report, and reports whether they were complete.
-// A run that nobody watches sends no Activity.
+// The Activity is empty unless the run has ModeWatched or ModeProgress.
 func ParseReport(body []byte) (u Usage, a Activity, ok bool) {
 	r := Reader{Rest: body}
 	for _, field := range u.fields() {
