@@ -1,8 +1,11 @@
 package runs
 
 import (
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
@@ -62,4 +65,26 @@ func TestNestedPlanIsKept(t *testing.T) {
 	if len(undone) != 6 || undone[0] != string(r.ID())+"/1/step-6/undo" {
 		t.Errorf("undone: %q", undone)
 	}
+}
+
+// A timer that has fired may get the run's lock only after its wait was stopped, and the next wait has begun.
+func TestRetryAfter_AStaleTimerEndsNoLaterWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := new(Run)
+		d := newDrive(r, new(Host), &Plan{Steps: []*Step{{Name: "a"}}})
+		var tried []string
+
+		r.mu.Lock()
+		d.retryAfter(0, time.Minute, func(int) { tried = append(tried, "do") })
+		stale := d.steps[0].timer
+		d.steps[0].stopWaiting()
+		d.retryAfter(0, time.Minute, func(int) { tried = append(tried, "undo") })
+		stale.Reset(0) // as if Stop had come too late
+		r.mu.Unlock()
+
+		synctest.Sleep(time.Hour)
+		if !slices.Equal(tried, []string{"undo"}) {
+			t.Errorf("tried %q, want only the undo", tried)
+		}
+	})
 }

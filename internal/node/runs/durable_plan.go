@@ -185,6 +185,11 @@ func (d *drive) replayRecord(x *journal.Record) error {
 	case journal.Repeated:
 		d.steps[i].addTally(x.Undo, x.Tally)
 	case journal.Ended:
+		// Release 0.5.0 could record this of a step whose undo had begun. It must not end the wait of that undo.
+		if state := d.machine.State(i); !x.Undo && (state == plan.Undoing || state == plan.Stuck) {
+			break
+		}
+
 		d.steps[i].stopWaiting()
 		err := fault.FromWire(x.Report.Error)
 		if x.Undo {

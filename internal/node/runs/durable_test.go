@@ -361,3 +361,45 @@ func TestDurable_D7_SuspendedDoesNothing(t *testing.T) {
 		w.close("")
 	})
 }
+
+// A stale timer of release 0.5.0 could journal that a step was not sent, while the step's undo was waiting.
+func TestDurable_AStrayRecordOfAStepDoesNotStopItsUndo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.handler = func(ctx context.Context, r *runs.Run, h *runs.Host) ([]byte, error) {
+			_, err := chain(ctx, r, h, "p", nil, "a", "b")
+			return nil, err
+		}
+		w.do = func(_ *world, _, step, _ string, _ []byte, _ uint32) wire.Report {
+			if step == "b" {
+				return fault.Report(fault.Marked(errors.New("boom"), fault.Mark{Permanent: true}))
+			}
+			return wire.Report{Outcome: wire.OK, Over: true}
+		}
+
+		undos, isWritten := 0, false
+		w.undo = func(_ *world, step string) wire.Report {
+			if step == "a" {
+				if undos++; undos == 1 {
+					return fault.Report(errors.New("boom"))
+				}
+			}
+			return wire.Report{Outcome: wire.OK, Over: true}
+		}
+		w.idle = func() bool {
+			if undos == 0 || isWritten {
+				return false
+			}
+			var u journal.Unit
+			u.Add(&journal.Record{Kind: journal.Ended, Report: fault.NeverRan(fault.ErrNoNode, 0)})
+			w.units, isWritten = append(w.units, u.Bytes(w.clock().UnixNano())), true
+			w.takeOver(w.owner, true)
+			return true
+		}
+
+		w.play(nil)
+		w.wants(record.RolledBack, "")
+		w.net("p", map[string]int{"a": 0})
+		w.close("")
+	})
+}
