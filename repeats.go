@@ -52,7 +52,7 @@ func (e *Event[In, Out]) raiseOnce(ctx context.Context, n *Node, in In, wanted s
 
 	var f *Future[Out]
 	what := fmt.Sprintf("raise of %s with the ID %q", e.Name, wanted)
-	recorded, err := nodeapi.ChangeOnce(ctx, "Event.Raise", what, []any{wanted, signal.ID, in}, func(ctx context.Context) (_ []byte, err error) {
+	recorded, err := nodeapi.ChangeOnce(ctx, "Event.Raise", what, e.Name, []any{wanted, signal.ID, in}, func(ctx context.Context) (_ []byte, err error) {
 		if f, err = e.Raise(ctx, n, in, opts...); err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func decodeReply(b []byte) (node string, reply wire.Report) {
 // signalOnce calls send, which sends s to a run, once for all calls of the durable handler of ctx.
 func (n *Node) signalOnce(ctx context.Context, method string, id record.RunID, s *Signal, send func(context.Context) ([]byte, error)) ([]byte, error) {
 	if s.ID != "" {
-		return nodeapi.ChangeOnce(ctx, method, fmt.Sprintf("signal %q to run %s", s.Name, id), []any{id, s.Name, s.ID, s.Value}, send)
+		return nodeapi.ChangeOnce(ctx, method, fmt.Sprintf("signal %q to run %s", s.Name, id), "", []any{id, s.Name, s.ID, s.Value}, send)
 	}
 	if err := n.api.RefuseRepeat(ctx, method, useSignalID); err != nil {
 		return nil, err
@@ -146,6 +146,6 @@ func (n *Node) endOnce(ctx context.Context, method string, id record.RunID, end 
 	if !n.api.IsGuarded(ctx) {
 		return end(ctx)
 	}
-	_, err := nodeapi.ChangeOnce(ctx, method, fmt.Sprintf("%s of run %s", method, id), []any{id}, func(ctx context.Context) ([]byte, error) { return nil, end(ctx) })
+	_, err := nodeapi.ChangeOnce(ctx, method, fmt.Sprintf("%s of run %s", method, id), "", []any{id}, func(ctx context.Context) ([]byte, error) { return nil, end(ctx) })
 	return err
 }

@@ -19,7 +19,7 @@ const useStep = "write `out, err := action.Run(ctx, r, distgear.Any(), in)`, or 
 func submitOnce[In, Out any](ctx context.Context, ex *Executor, a *distgear.Action[In, Out], in In, id string, opts []TaskOption) (*Future[Out], error) {
 	var f *Future[Out]
 	what := fmt.Sprintf("task %q of executor %q", id, ex.name)
-	recorded, err := nodeapi.ChangeOnce(ctx, "executor.Submit", what, []any{ex.name, id, in}, func(ctx context.Context) (_ []byte, err error) {
+	recorded, err := nodeapi.ChangeOnce(ctx, "executor.Submit", what, a.Name, []any{ex.name, id, in}, func(ctx context.Context) (_ []byte, err error) {
 		if f, err = Submit(ctx, ex, a, in, opts...); err != nil {
 			return nil, err
 		}

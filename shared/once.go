@@ -92,7 +92,7 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) error {
 	}
 
 	what := fmt.Sprintf("Do of the Once %q", s.name)
-	_, err := nodeapi.ChangeOnce(ctx, "Once.Do", what, []any{s.name}, func(ctx context.Context) ([]byte, error) {
+	_, err := nodeapi.ChangeOnce(ctx, "Once.Do", what, "", []any{s.name}, func(ctx context.Context) ([]byte, error) {
 		if err := s.callUnlessDone(ctx, f); err != nil {
 			return nil, fault.FromWire(fault.Report(err).Error) // as a replay gets it
 		}

@@ -17,8 +17,8 @@ type Holder interface {
 	RefuseRepeat(reason string) error
 
 	// ChangeOnce calls change and journals its result, or returns the result that the journal has for kind and identity.
-	// identity has no spaces. what describes the change for an operator.
-	ChangeOnce(ctx context.Context, kind, identity, what string, change func(context.Context) ([]byte, error)) ([]byte, error)
+	// identity has no spaces. what describes the change for an operator. work is the event or action that it starts, if any.
+	ChangeOnce(ctx context.Context, kind, identity, what, work string, change func(context.Context) ([]byte, error)) ([]byte, error)
 
 	// WatchError is called with the error of another handler, and returns it as the handler is to get it.
 	WatchError(err error) error

@@ -39,9 +39,9 @@ func (*Node) RefuseRepeat(ctx context.Context, method, advice string) error {
 }
 
 // ChangeOnce makes a change with an ID once for all calls of a durable handler, and returns its result to each. method
-// names the change, what describes it for an operator, and identity tells it from others. IsGuarded must be true for ctx,
-// and is false for the context of change.
-func ChangeOnce(ctx context.Context, method, what string, identity []any, change func(context.Context) ([]byte, error)) ([]byte, error) {
+// names the change, what describes it for an operator, work is the event or action that it starts, if any, and identity
+// tells it from others. IsGuarded must be true for ctx, and is false for the context of change.
+func ChangeOnce(ctx context.Context, method, what, work string, identity []any, change func(context.Context) ([]byte, error)) ([]byte, error) {
 	sum := sha256.New()
 	for _, part := range identity {
 		b, err := codec.AppendIdentity(nil, part) // stays the same when the type gains a field
@@ -50,7 +50,7 @@ func ChangeOnce(ctx context.Context, method, what string, identity []any, change
 		}
 		sum.Write(append(b, 0))
 	}
-	return runner.GuardOf(ctx).ChangeOnce(runner.AllowRepeats(ctx), method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), what, change)
+	return runner.GuardOf(ctx).ChangeOnce(runner.AllowRepeats(ctx), method, fmt.Sprintf("%x", sum.Sum(nil)[:16]), what, work, change)
 }
 
 // BeforeEffect is runner.BeforeEffect.

@@ -118,6 +118,11 @@ func (ds *durableState) findPlan(h *Host, p *Plan) (*journal.PlanHistory, error)
 	}
 
 	replay.awaitOver(call)
+	if ds.past.HasChanges() {
+		for _, s := range p.Steps {
+			ds.checkSkippedWork(append([]string{s.Kind}, s.Formerly...))
+		}
+	}
 	if replay.lenient && p.Unnamed {
 		return ds.findPlanLeniently(m, p, quiet)
 	}

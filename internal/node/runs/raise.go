@@ -143,6 +143,9 @@ func (ds *durableState) claimRaise(x *Raise) (*journal.RaiseCall, error) {
 		quiet = seekRounds
 	}
 	replay.awaitOver(seeker)
+	if ds.past.HasChanges() {
+		ds.checkSkippedWork(append([]string{x.Event}, x.Formerly...))
+	}
 	if replay.lenient {
 		if call, err := ds.findRaiseLeniently(x, quiet); call != nil || err != nil {
 			return call, err

@@ -59,8 +59,8 @@ func (r *Run) reportRefusal(e *runEnd) {
 }
 
 // ChangeOnce implements runner.Holder. It locks the run.
-func (ds *durableState) ChangeOnce(ctx context.Context, kind, identity, what string, change func(context.Context) ([]byte, error)) ([]byte, error) {
-	c := journal.Change{Kind: kind, Identity: identity, What: fault.Clip(what)}
+func (ds *durableState) ChangeOnce(ctx context.Context, kind, identity, what, work string, change func(context.Context) ([]byte, error)) ([]byte, error) {
+	c := journal.Change{Kind: kind, Identity: identity, What: fault.Clip(what), Work: work}
 	recorded, ok, err := ds.claimChange(c)
 	switch {
 	case errors.Is(err, errEnded):
@@ -161,6 +161,9 @@ func (ds *durableState) mayPassToEarlierRelease() bool {
 	})
 }
 
+// skipsWork begins the doubt about an adoption, before the changes that it may repeat.
+const skipsWork = "the handler has skipped what it did before, and may repeat it in another way: "
+
 // doubtAboutChanges names the recorded changes that a handler which differs has skipped, or returns "". The handler need
 // not make them, but it may now do the same by a call of its run.
 func (ds *durableState) doubtAboutChanges() string {
@@ -175,5 +178,32 @@ func (ds *durableState) doubtAboutChanges() string {
 	if more := len(skipped) - maxNamedSteps; more > 0 {
 		skipped = append(skipped[:maxNamedSteps], fmt.Sprintf("%d more", more))
 	}
-	return "the handler has skipped what it did before, and may repeat it in another way: " + strings.Join(skipped, ", ")
+	return skipsWork + strings.Join(skipped, ", ")
+}
+
+// checkSkippedWork parks the run if a new plan or raise seems to take the place of a change that has started the same
+// work. names has the present and former names of what the call starts. checkSkippedWork may unlock the run.
+func (ds *durableState) checkSkippedWork(names []string) {
+	if ds.onlyEnds() || ds.isAdoptedFor(skipsWork) {
+		return
+	}
+
+	// Another goroutine may be about to make the change again.
+	skipped := ds.past.SkippedWork(names)
+	for quiet := 0; skipped != "" && quiet < seekRounds && ds.stopErr == nil; skipped = ds.past.SkippedWork(names) {
+		ds.busy++
+		ds.updateSuspendTimer()
+		if quiet++; ds.awaitProgress() {
+			quiet = 0
+		}
+		ds.busy--
+		ds.updateSuspendTimer()
+	}
+	if skipped == "" || ds.stopErr != nil {
+		return
+	}
+
+	text := fmt.Sprintf("the handler has another shape than the journal of run %s says: it has skipped a change, and starts the same event or action "+
+		"by a call of its run: keep that change under `if r.Version() < N`, with N as the event's new Version; if the call is other work, adopt the run", ds.run.id)
+	_ = ds.parkForOtherVersion(journal.WithDoubt(text, skipsWork+skipped))
 }

@@ -1,6 +1,9 @@
 package journal
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // changeValue is the prefix, before a kind of change and its identity, for the result of a change with an ID that the
 // handler has made outside its run. These records have no place in the order of calls, because release 0.5.0 neither
@@ -40,19 +43,20 @@ type Change struct {
 	Kind     string // the method that makes it
 	Identity string // tells it from others of its kind; it has no spaces
 	What     string // describes it for an operator, without an article
+	Work     string // the event or action that it starts, if any
 }
 
 func (c Change) key() string { return changeValue + c.Identity + " " + c.Kind }
 
 // Record returns the record of the change.
 func (c Change) Record(result []byte) *Record {
-	return &Record{Kind: Value, Name: c.key() + "\n" + c.What, Input: result}
+	return &Record{Kind: Value, Name: c.key() + "\n" + c.What + "\x00" + c.Work, Input: result}
 }
 
 // madeChange is a recorded change that has succeeded.
 type madeChange struct {
-	key, what string
-	at        Position
+	key, what, work string
+	at              Position
 }
 
 // ClaimChange consumes the next recorded result of a change. It returns false if none is left.
@@ -70,6 +74,9 @@ func (h *History) MayLackRecord(c Change) bool {
 	return h.firstMark != allChangesMark && h.unclaimedChanges[c.Kind] == 0
 }
 
+// HasChanges reports whether the journal has a change that has succeeded.
+func (h *History) HasChanges() bool { return len(h.madeChanges) > 0 }
+
 // SkippedChanges describes the changes before a position that have succeeded, and that the handler has not made again.
 func (h *History) SkippedChanges(before Position) (skipped []string) {
 	for _, c := range h.madeChanges {
@@ -80,6 +87,29 @@ func (h *History) SkippedChanges(before Position) (skipped []string) {
 	return skipped
 }
 
+// SkippedWork describes a change that has started one of some events or actions, and that the handler has not made again.
+// It returns "" if there is none. A change does not count if a recorded call has started the same after it: the handler
+// then uses both ways, or an operator has adopted it.
+func (h *History) SkippedWork(names []string) string {
+	for _, c := range h.madeChanges {
+		if c.work == "" || len(h.values[c.key]) == 0 || !slices.Contains(names, c.work) {
+			continue
+		}
+		if !slices.ContainsFunc(h.Calls, func(call *Call) bool { return call.Begin > c.at && call.startsAny(names) }) {
+			return "the " + c.what
+		}
+	}
+	return ""
+}
+
+// startsAny reports whether a call starts one of some events or actions.
+func (c *Call) startsAny(names []string) bool {
+	if c.Kind == PlanCall {
+		return slices.ContainsFunc(c.Plan.Shape.Steps, func(s Step) bool { return slices.Contains(names, s.Kind) })
+	}
+	return c.Kind == RaisedCall && slices.Contains(names, c.Key)
+}
+
 // addChange notes a Value record if it is that of a change. It returns the name under which the value is filed.
 func (h *History) addChange(name string, result []byte) string {
 	if !strings.HasPrefix(name, changeValue) {
@@ -87,13 +117,14 @@ func (h *History) addChange(name string, result []byte) string {
 	}
 
 	key, what, _ := strings.Cut(name, "\n")
+	what, work, _ := strings.Cut(what, "\x00")
 	_, kind, _ := strings.Cut(key[len(changeValue):], " ")
 	if h.unclaimedChanges == nil {
 		h.unclaimedChanges = map[string]int{}
 	}
 	h.unclaimedChanges[kind]++
 	if len(result) > 0 && result[0] == ChangeSucceeded {
-		h.madeChanges = append(h.madeChanges, madeChange{key: key, what: what, at: h.Last})
+		h.madeChanges = append(h.madeChanges, madeChange{key: key, what: what, work: work, at: h.Last})
 	}
 	return key
 }

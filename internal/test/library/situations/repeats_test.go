@@ -406,6 +406,9 @@ func TestRepeats_ANewChangeWithAnIDWaitsForTheReplay(t *testing.T) {
 		{"charge:a wait", "charge:a submit:x wait", `it asks for the task "id-x" of executor "jobs"`},
 		{"id:a wait", "note:a wait", `repeat it in another way: the raise of note with the ID "id-a"`},
 		{"submit:a wait", "charge:a wait", `repeat it in another way: the task "id-a" of executor "jobs"`},
+		{"id:a wait", "wait note:a", `repeat it in another way: the raise of note with the ID "id-a"`},
+		{"id:a wait", "wait child:a", `repeat it in another way: the raise of note with the ID "id-a"`},
+		{"submit:a wait", "wait charge:a", `repeat it in another way: the task "id-a" of executor "jobs"`},
 		{"submit:a verify:b wait", "charge:a verify:b wait", `repeat it in another way: the task "id-a" of executor "jobs"`},
 	} {
 		t.Run(c.before+" to "+c.after, func(t *testing.T) {
@@ -464,6 +467,23 @@ func TestRepeats_AnAdoptionMakesANewChangeOnce(t *testing.T) {
 		d.adopt("r", differs)
 		d.resume("id:x charge:a wait wait")
 		d.wantEnd("r", "a", "charge a", "x")
+	})
+}
+
+func TestRepeats_OtherWorkMayFollowASkippedChange(t *testing.T) {
+	t.Run("another action", func(t *testing.T) {
+		deployed(t, "submit:a wait", func(d *deploy) {
+			d.resume("wait verify:b")
+			d.wantEnd("r", "b", "charge a", "verify b")
+		})
+	})
+	t.Run("the same action, after one adoption", func(t *testing.T) {
+		deployed(t, "submit:a wait", func(d *deploy) {
+			d.resume("wait charge:b wait charge:c")
+			d.adopt("r", differs)
+			d.resume("wait charge:b wait charge:c")
+			d.wantEnd("r", "b c", "charge a", "charge b", "charge c")
+		})
 	})
 }
 
