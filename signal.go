@@ -28,7 +28,8 @@ var ErrNoReply = durable.ErrNoReply
 //
 // Together with [ID], a Signal is also an option of [Event.Raise], which then raises the run or signals it:
 //
-//   - If the run is open, it gets the signal, and the input and the other options are ignored.
+//   - If the run is open, it gets the signal, and the input and the other options are ignored. But the raise must have
+//     the run's [Key], or none if the run has none. Otherwise it fails with [ErrConflict].
 //   - If there is no such run, or it has ended, a new run begins under the ID, with the signal pending.
 //   - If the open run ends without taking the signal, the hub begins the next run with it and with the input,
 //     unless the run was terminated. A signal begins one run at most.

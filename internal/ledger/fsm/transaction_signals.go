@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"cmp"
-
 	"github.com/distgear/distgear/internal/base/sealed"
 	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/ledger/work"
@@ -25,7 +23,7 @@ func (x *executor) checkSignalStep(c *work.Call, d *draft, run draftedTask, rais
 	}
 	m.Sums = raise.SignalSums
 	earlier, follows := d.tasks[run]
-	if follows && (earlier.Kind != raise.Kind || earlier.Debounced || work.AreOtherTenants(earlier.Key, raise.Key)) {
+	if follows && (earlier.Kind != raise.Kind || earlier.Debounced || earlier.Key != raise.Key) {
 		return proto.Conflicting
 	}
 
@@ -43,7 +41,6 @@ func (x *executor) checkSignalStep(c *work.Call, d *draft, run draftedTask, rais
 	if d.signals[run] == nil {
 		d.signals[run] = &draftedSignals{byID: map[string]runlog.Message{}}
 	}
-	raise.Key = cmp.Or(earlier.Key, raise.Key)
 	d.tasks[run] = raise
 
 	drafted := d.signals[run]

@@ -20,16 +20,24 @@ func (x *Executor) repeatsRun(c *Call, t *task, it *taskqueue.Item[string]) bool
 	return x.raising.Repeats(r.Sum(), it.Val, c.Op.Key) || x.raising.ValueSums.Overlap(r.ValueSums()) || x.repeatsFirstRaise(it)
 }
 
-// AreOtherTenants reports whether a raise with a signal must not go to a run, given their keys. A sender of a signal need
-// not know the run's key, as it need not know its input.
-func AreOtherTenants(a, b string) bool { return a != b && a != "" && b != "" }
+// isOtherTenants reports whether a raise with a signal and a key must not go to a run.
+//
+// No key is a key of its own, with two exceptions. Two tenants cannot hit on one generated ID. And the program that has
+// begun a run before proto.LevelStrict did not have to repeat the key.
+func (x *Executor) isOtherTenants(t *task, key string) bool {
+	if t.Key() == key {
+		return false
+	}
+	r := x.runOf(t)
+	return r != nil && r.MarksKeys() || t.Key() != "" && key != ""
+}
 
 // findRaisedSignal is findSignal for the signal of a raise. It also returns ErrConflict if the run is of another event,
 // or if the raise would get the result of another tenant's run.
 func (x *Executor) findRaisedSignal(c *Call, t *task, kind, key string, m *runlog.Message) (number uint64, err error) {
 	number, err = x.findSignal(c, t, m)
 	beginsRun := t.State == taskqueue.Ended && number == 0
-	if t.Kind() != kind || c.Strict && !beginsRun && AreOtherTenants(t.Key(), key) {
+	if t.Kind() != kind || c.Strict && !beginsRun && x.isOtherTenants(t, key) {
 		return 0, taskqueue.ErrConflict
 	}
 	return number, err

@@ -296,7 +296,8 @@ func (w *runWatch) handleAnswer(o *proto.Output) {
 	why := taskqueue.ErrorFromNumber(o.Aux)
 	switch {
 	case errors.Is(why, taskqueue.ErrConflict) && w.spec != nil && w.spec.Signal != "":
-		w.fail(fault.Taken("run " + w.id + " has another event or Key, or has had a signal with this ID and another name or value"))
+		w.fail(fault.Taken("run " + w.id + " has another event or Key, or has had a signal with this ID and another name or value: " +
+			"pass distgear.Key(k) with the run's key, or no Key if it has none, or send the signal with Node.TellRun"))
 	case errors.Is(why, taskqueue.ErrConflict):
 		w.fail(fault.Conflict(w.id))
 	case errors.Is(why, taskqueue.ErrTooManySignals):

@@ -169,7 +169,6 @@ func TestRunID_ASignalOrADebouncedRaiseStaysWithItsKey(t *testing.T) {
 		must.Fail(t, err, distgear.ErrConflict, "Key")
 		must.Fail(t, raiseIn(t, n, e, []string{""}, id, bob, add), distgear.ErrConflict)
 		must.Raise(t, n, e, "", id, ann, add)
-		must.Raise(t, n, e, "", id, add)
 
 		burst := distgear.Debounce{Key: "save", Quiet: time.Second}
 		anns, bobs := must.Raise(t, n, e, "desk", ann, burst), must.Raise(t, n, e, "lamp", bob, burst)
@@ -177,6 +176,35 @@ func TestRunID_ASignalOrADebouncedRaiseStaysWithItsKey(t *testing.T) {
 		_, err = e.Raise(ctx, n, "chair", distgear.ID("joined"), bob, burst)
 		must.Fail(t, err, distgear.ErrConflict)
 		must.Equal(t, "results", must.Result(t, anns)+", "+must.Result(t, bobs), "ann chair, bob lamp")
+	})
+}
+
+func TestRunID_NoKeyIsAKeyOfItsOwn(t *testing.T) {
+	testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+		e := keyEvent[int]("cart", true)
+		n, ctx, later := start.Handling(e), t.Context(), distgear.Delay(time.Hour)
+		ann, add := distgear.Key("ann"), distgear.Signal{Name: "add"}
+
+		for id, keys := range map[string][2][]distgear.RaiseOption{"anns": {{ann}, nil}, "nobodys": {nil, {ann}}} {
+			own, other := append(keys[0], distgear.ID(id)), append(keys[1], distgear.ID(id), add)
+			must.Fail(t, shared.Atomically(ctx, n, func(tx *shared.Tx) error {
+				_, first := e.RaiseIn(ctx, tx, 1, append(own, add)...)
+				_, second := e.RaiseIn(ctx, tx, 1, other...)
+				return errors.Join(first, second)
+			}), distgear.ErrConflict)
+
+			must.Raise(t, n, e, 1, append(own, later)...)
+			_, err := e.Raise(ctx, n, 1, other...)
+			must.Fail(t, err, distgear.ErrConflict, "distgear.Key(", "TellRun")
+			must.Fail(t, raiseIn(t, n, e, []int{1}, other...), distgear.ErrConflict)
+
+			must.Raise(t, n, e, 1, append(own, add)...)
+			must.OK(t, n.TellRun(ctx, record.RunID(id), add))
+		}
+
+		// Two tenants cannot hit on one generated ID.
+		generated := must.Raise(t, n, e, 1, ann, later).ID()
+		must.Raise(t, n, e, 1, distgear.ID(string(generated)), add)
 	})
 }
 

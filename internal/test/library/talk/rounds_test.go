@@ -61,8 +61,8 @@ func TestARunThatASignalRaisesHasTheOptionsOfItsRaise(t *testing.T) {
 			return raise(t, n, e, in, add(0, ""), distgear.Key(customer), distgear.Label(customer, "yes"))
 		}
 
-		raise(t, n, e, 1, add(0, ""), distgear.Label("ann", "yes")) // with a key, the open run would refuse another one
-		raiseFor(2, "bob")                                          // while the first run is open
+		raise(t, n, e, 1, add(0, ""), distgear.Key("bob"), distgear.Label("ann", "yes"))
+		raiseFor(2, "bob") // while the first run is open, which would refuse another key
 		time.Sleep(suspension)
 		rec := find(t, n)
 		must.Equal(t, "after a pending raise", fmt.Sprintf("%s %s %v", rec.Result, rec.Key, rec.Labels), "2 bob map[bob:yes]")
