@@ -1,7 +1,10 @@
 package changes
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +55,55 @@ func TestFormerly_Event(t *testing.T) {
 		must.OK(t, err)
 		must.OK(t, journal.Check(ctx, after, noting[string](s, "remark", "note")))
 	})
+}
+
+func TestFormerly_OpenRunsKeepTheirIdempotencyKeys(t *testing.T) {
+	// keysOf returns the keys of a handler, of its steps and of their undos. A deploy interrupts the run.
+	keysOf := func(name string, formerly ...string) (keys []string) {
+		inSite(t, func(t *testing.T, s *site) {
+			charge := &distgear.Action[string, int]{Name: "charge",
+				Do: func(ctx context.Context, _ string) (int, error) {
+					s.effect(distgear.IdempotencyKey(ctx))
+					return 0, nil
+				},
+				Undo: func(ctx context.Context, _ distgear.Did[string, int]) error {
+					s.effect(distgear.IdempotencyKey(ctx))
+					return nil
+				},
+			}
+			on := func(ctx context.Context, r *distgear.Run, in string) error {
+				s.effect(distgear.IdempotencyKey(ctx))
+				_, first := charge.Run(ctx, r, distgear.Any(), in)
+				if err := cmp.Or(first, testkit.ReceiveSignal(ctx, r, "go", nil)); err != nil {
+					return err
+				}
+				_, second := charge.Run(ctx, r, distgear.Any(), in)
+				return cmp.Or(second, context.Canceled)
+			}
+			before, after := durable("bill", on), durable(name, on)
+			after.Formerly = formerly
+
+			old := s.join(before, charge)
+			must.Raise(t, s.hub, before, "desk", distgear.ID("begun"), distgear.Key("ann"))
+			must.Raise(t, s.hub, before, "desk", distgear.ID("delayed"), distgear.Key("ann"), distgear.Delay(time.Minute))
+			s.await("begun", record.Waiting)
+			s.deploy(old, after, charge)
+			testkit.Elapse(time.Minute)
+
+			for _, id := range []record.RunID{"begun", "delayed"} {
+				s.signal(id, "go", nil)
+				s.await(id, record.RolledBack)
+			}
+			keys = slices.Compact(slices.Sorted(slices.Values(s.effects)))
+		})
+		return keys
+	}
+
+	want, got := keysOf("bill"), keysOf("invoice", "bill")
+	must.Equal(t, "the number of keys", len(want), 2*5)
+	if !slices.Equal(got, want) || slices.ContainsFunc(got, func(key string) bool { return !strings.Contains(key, "~") }) {
+		t.Errorf("the keys are\n%q, want these, each with a mark:\n%q", got, want)
+	}
 }
 
 func TestFormerly_Action(t *testing.T) {
