@@ -292,6 +292,7 @@ func (n *Node) offeredKinds() []string {
 	}
 
 	ks := append(make([]string, 0, len(m)), keys...)
+	hasOrdinaryEvents := false
 	for k, o := range m {
 		if isHubEvent(k) && n.cfg.isAlone() && n.cfg.Dir != "" { // only the distgear command joins and leaves
 			continue
@@ -303,6 +304,10 @@ func (n *Node) offeredKinds() []string {
 		if o.isLimitedAction() {
 			ks = append(ks, runlog.LimitedPrefix+k)
 		}
+		hasOrdinaryEvents = hasOrdinaryEvents || o.event && !o.durable && !isHubEvent(k)
+	}
+	if hasOrdinaryEvents {
+		ks = append(ks, membership.KindOrdinaryEvents)
 	}
 	ks = append(ks, n.api.OfferedKinds()...)
 	ks, _ = members.WithTraits(ks, n.claims.list()) // claimNames has checked that they fit

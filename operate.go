@@ -16,7 +16,7 @@ import (
 // FindRun returns the record of a run, or [ErrNoRun] if it is not remembered. Each live node
 // remembers its last 1,000 runs, up to 32 MiB. Durable runs are kept for [Event.Retain]
 // after their end. If the hub or a node that may have the run does not respond, the error is
-// [ErrUnknown].
+// [ErrUnknown]. If two runs have the ID, it is [ErrConflict]: see [ID].
 func (n *Node) FindRun(ctx context.Context, id record.RunID) (record.Run, error) {
 	rec, err := n.finder().Find(ctx, id)
 	return rec, n.notFoundOrLeft(err)

@@ -36,7 +36,7 @@ import (
 // again with the same [ID]. [ErrOverloaded] means that the hub has no space for the run, and
 // [ErrInvalid] that it could not be stored at all: see [Config.Dir]. If n leaves
 // a cluster, the run continues, and the future's error wraps both ErrUnknown and [ErrLeft]: use
-// [Event.Find] on another node.
+// [Event.Find] on another node. For the deploy that makes an event durable, see [ID].
 //
 // While n leaves, the event goes to another node that handles it. If there is none, n still runs it
 // for its running work, and [Node.Leave] waits for the run. Running work is a handler, action or task
@@ -108,6 +108,14 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 			return nil, ErrLeft
 		}
 
+		if o.id != "" && o.raising.Signal == "" && o.raising.Debounce.Key == "" {
+			if at, ok := n.runs.FindPredecessor(ctx, e.Name, r.id); ok {
+				if f, err := e.awaitPredecessor(ctx, n, at, b, o); f != nil || err != nil {
+					return f, err
+				}
+			}
+		}
+
 		r.reportWaitersOf(ctx)
 		err := n.durableRuns.Raise(ctx, o.runSpec(e.Name, e.Version, r.id, b), r)
 		kind := e.Name
@@ -150,6 +158,40 @@ func (e *Event[In, Out]) raiseEncoded(ctx context.Context, n *Node, r *pendingRa
 	}
 	if err := r.send(&c); err != nil {
 		return nil, err
+	}
+	return &r.Future, nil
+}
+
+// awaitPredecessor repeats the raise of a run that a node has begun before the event became durable. It waits for the
+// run's end, because the caller of a durable event relies on a nil error. It returns neither a future nor an error if the
+// run is lost with its node: the caller then raises it in the ledger.
+func (e *Event[In, Out]) awaitPredecessor(ctx context.Context, n *Node, at membership.Place, b []byte, o raiseOptions) (*Future[Out], error) {
+	if len(b) > MaxPayload { // that run cannot have such an input
+		return nil, fault.Conflict(o.id)
+	}
+	if err := n.api.CheckPlain(e.Name); err != nil && len(b) > 0 {
+		return nil, err
+	}
+
+	r := &pendingRaise[Out]{node: n, kind: e.Name, fromRunningWork: n.isRunningWork(ctx)}
+	r.done, r.id = make(chan struct{}), record.RunID(o.id)
+	c := wire.Command{Kind: e.Name, Key: o.id, Flags: wire.Event, Input: b, Trace: o.trace, Ticket: wire.NewTicket("", o.key), Start: wire.StartReserved}
+	if err := r.sendTo(at, &c); err != nil {
+		return nil, err
+	}
+
+	select {
+	case <-r.done:
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: node %s has begun run %s before %s became durable, and has not ended it: raise it again with the same ID: %w",
+			ErrUnknown, at.Node, o.id, e.Name, context.Cause(ctx))
+	}
+
+	switch outcome := OutcomeOf(r.err); {
+	case outcome == NeverRan && errors.Is(r.err, ErrConflict):
+		return nil, r.err
+	case outcome == NeverRan, outcome == Unknown:
+		return nil, nil
 	}
 	return &r.Future, nil
 }

@@ -89,8 +89,12 @@ func Delay(d time.Duration) RaiseOption { return delayOption(d) }
 // is lost, and for the hub if its own session has lapsed, unless no other node handles the event.
 // After the hub's TTL and 5s more, the run is not begun, and the future fails with [ErrNoNode].
 //
-// The ID of a durable run fails with ErrConflict for any other event too. For one that is not durable,
-// the check costs a round trip to the hub. It is left out if no node handles a durable event, or if
-// the hub does not respond within a second. The hub does not know the runs that are not durable, so
-// another event may take their IDs. Both runs then have idempotency keys of their own.
+// Give each event IDs of its own. The ID of a durable run fails with ErrConflict for any other event too. For
+// one that is not durable, the check costs a round trip to the hub. It is left out if no node handles a
+// durable event, or if the hub does not respond within a second. The hub does not know the runs that are not
+// durable, so another event may take their IDs. Each run then has its own futures and idempotency keys, and
+// [Node.FindRun], [Node.CancelRun] and the like fail with ErrConflict while both are remembered.
+//
+// During the deploy that makes an event durable, a repeated raise gets the first run, of either kind. If that
+// run is not durable, [Event.Raise] waits for its end.
 func ID(id string) RaiseOption { return idOption(id) }

@@ -12,8 +12,10 @@ import (
 	"github.com/distgear/distgear/cluster"
 	"github.com/distgear/distgear/internal/base/durations"
 	"github.com/distgear/distgear/internal/base/ids"
+	"github.com/distgear/distgear/internal/ledger/proto"
 	"github.com/distgear/distgear/internal/net/broker"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/net/membership"
 	"github.com/distgear/distgear/internal/net/runner"
 	"github.com/distgear/distgear/internal/net/transport"
 	"github.com/distgear/distgear/internal/net/transport/wire"
@@ -134,7 +136,7 @@ func (n *Node) serve(ctx *runner.Context, w *wire.Command, from cluster.NodeName
 
 	hasChosenID := o.event && !o.durable && n.hasChosenID(w, how)
 	if hasChosenID && n.isDurableRunsID(ctx, w.Key) {
-		return n.refuseCommand(o, fault.Conflict(w.Key), 0), nil
+		return n.refuseDurableRunsID(o, w), nil
 	}
 
 	o.inFlight.Add(1)
@@ -194,13 +196,28 @@ func (n *Node) isDurableRunsID(ctx context.Context, id string) bool {
 	return n.durableRuns.HasID(ctx, id)
 }
 
-// markedKey returns the idempotency key of such a run, which is not durable. It is separate from serve, whose stack
-// frame is retained while the handler waits.
+// refuseDurableRunsID returns the report for a raise with such an ID. During the deploy that makes the event durable,
+// the raise may be a repeat. So it goes to a node that passes it to the ledger, which compares the two.
+//
+//go:noinline
+func (n *Node) refuseDurableRunsID(o *offer, w *wire.Command) wire.Report {
+	if s := n.session.Load(); s != nil {
+		for _, m := range s.View().Handling(durableKindPrefix + w.Kind) {
+			return (&runs.Detour{To: membership.PlaceOf(m)}).Report()
+		}
+	}
+	return n.refuseCommand(o, fault.Conflict(w.Key), 0)
+}
+
+// markedKey returns the idempotency key of a run that is not durable and has a chosen ID. It is the key that the ledger
+// would give the same work, so a repeat keeps it when the event becomes durable.
+//
+// It is separate from serve, whose stack frame is retained while the handler waits.
 //
 //go:noinline
 func (n *Node) markedKey(w *wire.Command) string {
-	sum := ids.WorkSum("", w.Kind, w.Ticket.Key(), n.types.InputSum(w.Kind, w.Input))
-	return w.Key + ids.Mark(n.api.SealingKey().HideSum(sum, w.Key))
+	input := n.api.SealingKey().HideSum(n.types.InputSum(w.Kind, w.Input), w.Key)
+	return w.Key + ids.Mark(ids.WorkSum(proto.RunsExecutor, w.Kind, w.Ticket.Key(), input))
 }
 
 // serveOnce is serve for a command of a durable run. A large result is stored even if the owner is this node: the

@@ -135,10 +135,11 @@ func resultTrait(t reflect.Type) string {
 
 // withoutTraits returns the kinds of a member as users see them.
 func withoutTraits(kinds []string) []string {
-	if !slices.ContainsFunc(kinds, members.IsTraits) {
+	isHidden := func(kind string) bool { return members.IsTraits(kind) || kind == membership.KindOrdinaryEvents }
+	if !slices.ContainsFunc(kinds, isHidden) {
 		return kinds
 	}
-	return slices.DeleteFunc(slices.Clone(kinds), members.IsTraits)
+	return slices.DeleteFunc(slices.Clone(kinds), isHidden)
 }
 
 // nameClaims are the kinds with the traits of a node's handlers, and of the actions of its workers.

@@ -11,7 +11,7 @@ import (
 // beside the ID, which is a checksum of the work.
 
 // WorkSum returns the checksum of a run or task from that of its input. kind is the name of the event or action under
-// which the work was sent, and key that of its tenant. A run that is not durable has no executor.
+// which the work was sent, and key that of its tenant.
 func WorkSum(executor, kind, key string, input uint64) uint64 {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 128), input)
 	for _, name := range [...]string{executor, kind, key} {

@@ -6,6 +6,10 @@ import "github.com/distgear/distgear/internal/net/membership/members"
 // takes no new runs, but still has its old ones, and its running work may begin more.
 const KindLeaving = "_leaving"
 
+// KindOrdinaryEvents is announced by any other node that handles such events. So the rivals for this kind are all members
+// that may have a run of one.
+const KindOrdinaryEvents = "_ordinary"
+
 // Rivals returns the members that may have or begin runs of an event that is not durable: those that handle it, also
 // if they are suspect, and those that announce KindLeaving. The caller must not modify the slice.
 //

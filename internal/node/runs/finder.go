@@ -46,6 +46,8 @@ type Finder struct {
 	// Unless replaced is nil, lists also have the runs that are past their time, while the hub still stores them. Those
 	// whose IDs name later runs go into this set instead.
 	replaced map[record.RunID]bool
+
+	only runKind // which of the runs with an ID is meant: see findOrdinary
 }
 
 // Find returns the record of a run, or fault.ErrNoRun if neither a node nor the ledger knows it.
@@ -59,6 +61,12 @@ func (f Finder) find(ctx context.Context, id record.RunID) (rec record.Run, isDu
 	type answer struct {
 		rec record.Run
 		err error
+	}
+
+	if ordinary, err := f.findOrdinary(ctx, id); err != nil {
+		return rec, false, err
+	} else if ordinary != nil {
+		return *ordinary, false, nil
 	}
 
 	bounded, cancel := context.WithTimeout(ctx, ledgerPatience)
@@ -238,7 +246,7 @@ func stateFromLedger(s taskqueue.State, o taskqueue.Outcome, reported bool, from
 func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run, error] {
 	return func(yield func(record.Run, error) bool) {
 		rec, isDurable, err := f.find(ctx, id)
-		if errors.Is(err, fault.ErrUnknown) { // the nodes alone would call the run unknown
+		if errors.Is(err, fault.ErrUnknown) || errors.Is(err, fault.ErrConflict) { // the nodes alone would not report either
 			if ctx.Err() == nil {
 				yield(rec, err)
 			}
@@ -289,12 +297,18 @@ func (f Finder) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.Run
 
 // Cancel cancels a run, wherever it is.
 func (f Finder) Cancel(ctx context.Context, id record.RunID) error {
+	if ordinary, err := f.findOrdinary(ctx, id); err != nil {
+		return err
+	} else if ordinary != nil {
+		return f.Registry.Cancel(ctx, id, kindOfRecord(ordinary))
+	}
+
 	decided, ledgerErr := f.cancelInLedger(ctx, id, ledgerTimeout)
 	if decided {
 		return ledgerErr
 	}
 
-	err := f.Registry.Cancel(ctx, id)
+	err := f.Registry.Cancel(ctx, id, f.only)
 	if !notOnNodes(err) || errors.Is(ledgerErr, fault.ErrNoRun) {
 		return err
 	}
@@ -336,11 +350,17 @@ func (f Finder) cancelInLedger(ctx context.Context, id record.RunID, timeout tim
 // no owner, or its owner has not reached the step yet, the decision is kept as a signal until an
 // owner does.
 func (f Finder) Resolve(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) error {
+	if ordinary, err := f.findOrdinary(ctx, id); err != nil {
+		return err
+	} else if ordinary != nil {
+		return f.Registry.Resolve(ctx, id, kindOfRecord(ordinary), step, how, reason)
+	}
+
 	if err := f.checkWritable(ctx, id); err != nil {
 		return err
 	}
 
-	err := f.Registry.Resolve(ctx, id, step, how, reason)
+	err := f.Registry.Resolve(ctx, id, f.only, step, how, reason)
 	if err == nil {
 		f.noteResolution(ctx, id, step, how, reason)
 	}

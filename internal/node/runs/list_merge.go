@@ -75,13 +75,13 @@ type nodeRun struct {
 	durable bool
 }
 
-// key returns the run's key in the maps of a listing. A run that is not durable may have the ID of a durable one, and
+// key returns the run's key in the maps of a listing. A run that is not durable may have the ID of another run, and
 // is then listed beside it.
 func (r *nodeRun) key() record.RunID {
 	if r.durable {
 		return r.ID
 	}
-	return r.ID + " " // no ID has a space
+	return r.ID + " " + record.RunID(r.Event) // no ID has a space
 }
 
 func (r *nodeRun) place() listCursor { return listCursor{r.Started.UnixNano(), r.ID} }

@@ -41,6 +41,11 @@ func (g *Registry) askNode(ctx context.Context, at membership.Place, kind string
 
 // askAll sends a query to all live nodes at once and yields the answers as they arrive.
 func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2[membership.Place, wire.Report] {
+	return g.askPlaces(ctx, g.host.LiveNodes(), kind, in)
+}
+
+// askPlaces is askAll for some nodes.
+func (g *Registry) askPlaces(ctx context.Context, places []membership.Place, kind string, in []byte) iter.Seq2[membership.Place, wire.Report] {
 	type answer struct {
 		at  membership.Place
 		rep wire.Report
@@ -50,7 +55,6 @@ func (g *Registry) askAll(ctx context.Context, kind string, in []byte) iter.Seq2
 		ctx, cancel := context.WithTimeout(ctx, pollTime)
 		defer cancel()
 
-		places := g.host.LiveNodes()
 		answers := make(chan answer, len(places)) // a late answer does not block
 		for _, at := range places {
 			go func() { answers <- answer{at, g.askNode(ctx, at, kind, in)} }() // ends with ctx
@@ -166,13 +170,13 @@ func (g *Registry) Watch(ctx context.Context, id record.RunID) iter.Seq2[record.
 }
 
 // Cancel cancels a run, wherever it is.
-func (g *Registry) Cancel(ctx context.Context, id record.RunID) error {
-	_, _, err := g.ask(ctx, kindCancel, query{ID: id})
+func (g *Registry) Cancel(ctx context.Context, id record.RunID, only runKind) error {
+	_, _, err := g.ask(ctx, kindCancel, query{ID: id, Only: only})
 	return err
 }
 
 // Resolve sends an operator's decision about a stuck step to the node that has the run.
-func (g *Registry) Resolve(ctx context.Context, id record.RunID, step string, how record.Resolution, reason string) error {
-	_, _, err := g.ask(ctx, kindResolve, query{ID: id, Step: step, How: how, Reason: reason})
+func (g *Registry) Resolve(ctx context.Context, id record.RunID, only runKind, step string, how record.Resolution, reason string) error {
+	_, _, err := g.ask(ctx, kindResolve, query{ID: id, Only: only, Step: step, How: how, Reason: reason})
 	return err
 }

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -35,10 +36,15 @@ const pollTime = 5 * time.Second
 // query is a question about one run.
 type query struct {
 	ID     record.RunID
-	Since  uint64 // kindFind: answer when the version is higher, or after pollTime
+	Only   runKind `json:",omitzero"`
+	Since  uint64  // kindFind: answer when the version is higher, or after pollTime
 	Step   string
 	How    record.Resolution
 	Reason string
+
+	// Ordinary is set in place of ID to ask only for a run that is not durable. With a flag beside ID, a node of release
+	// 0.5.0 would answer with a durable run too, whose record looks the same.
+	Ordinary record.RunID `json:",omitempty"`
 }
 
 // QueryHandler answers a query from another node or from this one.
@@ -66,13 +72,17 @@ func (g *Registry) parseQuery(ctx context.Context, c *wire.Command) (q query, r 
 		return q, nil, fmt.Errorf("%w: %w", fault.ErrInvalid, err)
 	}
 
+	q.ID = cmp.Or(q.Ordinary, q.ID)
+
 	g.mu.Lock()
-	if g.runs[q.ID] == nil && g.reserved[q.ID] != nil { // the run was raised, and may be about to begin
+	if !q.Only.Durable && g.runs[q.ID] == nil && g.reserved[q.ID] != nil { // the run was raised, and may be about to begin
 		g.awaitReservation(q.ID, ctx.Done())
 	}
-	r = g.runs[q.ID]
+	if r = g.runs[q.ID]; r == nil && q.Ordinary == "" || q.Only.Durable {
+		r = g.leased[q.ID]
+	}
 	g.mu.Unlock()
-	if r == nil {
+	if r == nil || !q.Only.admits(runKind{r.event, r.durable != nil}) {
 		return q, nil, fmt.Errorf("%w: %s", fault.ErrNoRun, q.ID)
 	}
 	return q, r, nil

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"context"
+	"maps"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -45,7 +46,8 @@ type Registry struct {
 	forgetQueues forgetQueues
 
 	mu            sync.Mutex
-	runs          map[record.RunID]*Run
+	runs          map[record.RunID]*Run // those that are not durable
+	leased        map[record.RunID]*Run // the durable ones, which may have the same IDs: see ambiguity.go
 	reserved      map[record.RunID]*Reservation
 	finished      []finishedRun // oldest first, from head on
 	head          int
@@ -66,7 +68,8 @@ type finishedRun struct {
 func NewRegistry(h *Host) *Registry {
 	g := &Registry{
 		host: h, idPrefix: strconv.FormatUint(uint64(h.Here.Life), 36) + "-",
-		runs: map[record.RunID]*Run{}, reserved: map[record.RunID]*Reservation{}, nested: map[string]*Run{},
+		runs: map[record.RunID]*Run{}, leased: map[record.RunID]*Run{},
+		reserved: map[record.RunID]*Reservation{}, nested: map[string]*Run{},
 	}
 	h.ForgetOutcomes, h.NestedHasUndo = g.ForgetOutcomes, g.nestedHasUndo
 	return g
@@ -78,8 +81,23 @@ func (g *Registry) NewID() record.RunID {
 	return record.RunID(strconv.AppendUint(append(b[:0], g.idPrefix...), g.lastID.Add(1), 36))
 }
 
-// Begin initializes r as the run of an invocation and registers it. If a run with the same ID is
-// known, Begin returns that run instead, or a conflict if its event, key or input differs. A durable run
+// tableOf returns the map in which a run belongs. It is called with mu held.
+func (g *Registry) tableOf(r *Run) map[record.RunID]*Run {
+	if r.durable != nil {
+		return g.leased
+	}
+	return g.runs
+}
+
+// remove forgets a run, unless another has replaced it. It is called with mu held.
+func (g *Registry) remove(r *Run) {
+	if table := g.tableOf(r); table[r.ID()] == r {
+		delete(table, r.ID())
+	}
+}
+
+// Begin initializes r as the run of an invocation and registers it. If neither it nor a known run with the same ID is
+// durable, Begin returns that run instead, or a conflict if its event, key or input differs. A durable run
 // replaces the run of an earlier lease; if it cannot be resumed here, the error is
 // fault.ErrSuspended.
 func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {
@@ -95,8 +113,10 @@ func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {
 	}
 
 	g.mu.Lock()
-	g.endReservation(id)
-	old := g.runs[id]
+	if inv.Lease == nil {
+		g.endReservation(id)
+	}
+	old := g.tableOf(r)[id]
 	if old != nil && inv.Lease == nil {
 		defer g.mu.Unlock()
 		if !old.SameInvocation(&inv) {
@@ -111,7 +131,7 @@ func (g *Registry) Begin(r *Run, inv Invocation) (existing *Run, err error) {
 		}
 		g.nested[inv.Key] = r
 	}
-	g.runs[id] = r
+	g.tableOf(r)[id] = r
 	g.mu.Unlock()
 
 	if old != nil { // the run of an earlier lease
@@ -140,7 +160,7 @@ func (g *Registry) End(r *Run, out []byte, err error) ([]byte, error) {
 	if r.Nested() && e.Outcome == wire.Clean {
 		delete(g.nested, r.CommandKey())
 	}
-	if g.runs[r.ID()] == r { // a deletion may have dropped it meanwhile
+	if g.tableOf(r)[r.ID()] == r { // a deletion may have dropped it meanwhile
 		g.rememberFinished(r, e.Size)
 	}
 	g.mu.Unlock()
@@ -161,19 +181,12 @@ func (g *Registry) HandlerPanicked(r *Run, text string) {
 func (g *Registry) drop(r *Run) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.runs[r.ID()] == r {
-		delete(g.runs, r.ID())
-	}
+	g.remove(r)
 }
 
 // DeliverSignal passes a signal to a run that this node owns.
 func (g *Registry) DeliverSignal(id record.RunID, s journal.Signal) {
-	g.mu.Lock()
-	r := g.runs[id]
-	g.mu.Unlock()
-	if r != nil {
-		r.DeliverSignal(s)
-	}
+	g.withRun(id, func(r *Run) { r.DeliverSignal(s) })
 }
 
 // rememberFinished adds a finished run and evicts the oldest ones beyond the limits. It is called
@@ -183,9 +196,7 @@ func (g *Registry) rememberFinished(r *Run, size int) {
 	g.bytes += size
 	for len(g.finished)-g.head > bounds.Of(maxFinished, 4) || g.bytes > maxFinishedBytes && len(g.finished)-g.head > 1 {
 		old := &g.finished[g.head]
-		if g.runs[old.run.ID()] == old.run { // a later lease may have replaced it
-			delete(g.runs, old.run.ID())
-		}
+		g.remove(old.run)
 		g.bytes -= old.size
 		old.run = nil
 		if g.head++; g.head >= maxFinished {
@@ -219,14 +230,11 @@ func (g *Registry) Handlers() map[*runner.Context]bool {
 func (g *Registry) localRuns() []*Run {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	rs := make([]*Run, 0, len(g.runs))
-	for _, r := range g.runs {
-		rs = append(rs, r)
-	}
-	return rs
+	rs := make([]*Run, 0, len(g.runs)+len(g.leased))
+	return slices.AppendSeq(slices.AppendSeq(rs, maps.Values(g.runs)), maps.Values(g.leased))
 }
 
-// CancelRun cancels a run if this node has it.
+// CancelRun cancels a durable run if this node has it.
 func (g *Registry) CancelRun(id record.RunID) { g.withRun(id, (*Run).Cancel) }
 
 // Supersede stops this node's work on a durable run.
@@ -237,7 +245,7 @@ func (g *Registry) HandOver(id record.RunID) { g.withRun(id, (*Run).Abandon) }
 
 func (g *Registry) withRun(id record.RunID, do func(*Run)) {
 	g.mu.Lock()
-	r := g.runs[id]
+	r := g.leased[id]
 	g.mu.Unlock()
 	if r != nil {
 		do(r)

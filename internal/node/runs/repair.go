@@ -31,8 +31,9 @@ type runRepair struct {
 	record.Repair
 
 	// These are not changed once all runs are found.
-	matched map[record.RunID]bool // the runs of this repair
-	events  map[string]bool       // their events, if they were searched
+	matched map[record.RunID]bool    // the runs of this repair
+	events  map[string]bool          // their events, if they were searched
+	kinds   map[record.RunID]runKind // which run with each ID the search has found, if only one
 }
 
 // Repair applies an operator's decision to many runs. See distgear.Node.RepairRuns.
@@ -43,7 +44,7 @@ func (f Finder) Repair(ctx context.Context, spec record.Repair, progress func(re
 	if spec.Action == record.RepairDelete {
 		f.replaced = map[record.RunID]bool{}
 	}
-	r := runRepair{Finder: f, Repair: spec, matched: map[record.RunID]bool{}, events: map[string]bool{}}
+	r := runRepair{Finder: f, Repair: spec, matched: map[record.RunID]bool{}, events: map[string]bool{}, kinds: map[record.RunID]runKind{}}
 	ids, err := r.findAll(ctx)
 	if err != nil {
 		return sum, fmt.Errorf("no run was changed: %w", err)
@@ -110,6 +111,13 @@ func (r *runRepair) findAll(ctx context.Context) (ids []string, err error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// A deletion cannot be narrowed: it goes by the ID, and by the prefix of the children's IDs.
+		if kind := kindOfRecord(&rec); !r.matched[rec.ID] && r.Action != record.RepairDelete {
+			r.kinds[rec.ID] = kind
+		} else if r.kinds[rec.ID] != kind {
+			delete(r.kinds, rec.ID)
+		}
 		add(rec.ID)
 		r.events[rec.Event] = true
 		if err := repair.CheckCount("runs", len(ids)); err != nil {
@@ -148,6 +156,12 @@ type foundRun struct {
 // readRun reads a run from the ledger or, if it is not durable, from its node.
 func (r *runRepair) readRun(ctx context.Context, id record.RunID) (run *foundRun, err error) {
 	run = &foundRun{}
+	if ordinary, err := r.narrowed(r.kinds[id]).findOrdinary(ctx, id); err != nil {
+		return run, err
+	} else if ordinary != nil {
+		return &foundRun{Run: *ordinary}, nil
+	}
+
 	run.view, err = r.Durable.Inspect(ctx, string(id))
 	switch {
 	case err == nil:
@@ -196,7 +210,7 @@ func (r *runRepair) repairRun(ctx context.Context, id record.RunID) (*foundRun, 
 	return run, err
 }
 
-// stillMatches reports whether a run has the labels and the state by which it was found.
+// stillMatches reports whether a run has the kind, the labels and the state by which it was found.
 func (r *runRepair) stillMatches(run *foundRun) bool {
 	q := record.Query{Labels: r.Query.Labels, States: r.Query.States}
 
@@ -205,7 +219,7 @@ func (r *runRepair) stillMatches(run *foundRun) bool {
 	if goesOn && (slices.Contains(q.States, record.Waiting) || slices.Contains(q.States, record.Running)) {
 		q.States = nil
 	}
-	return q.Matches(&run.Run)
+	return q.Matches(&run.Run) && r.kinds[run.ID].admits(kindOfRecord(&run.Run))
 }
 
 // isOwnNote reports whether an earlier call of this repair may have left a note. The run's present state does not
@@ -252,7 +266,7 @@ func (r *runRepair) end(ctx context.Context, run *foundRun) error {
 		// Children have the labels of their parents. One that is cancelled by itself would fail its parent.
 		return skip("it is left to its parent, which matches too")
 	case !run.Durable && cancels:
-		return r.apply(ctx, run, func() error { return r.Registry.Cancel(ctx, run.ID) })
+		return r.apply(ctx, run, func() error { return r.Registry.Cancel(ctx, run.ID, kindOfRecord(&run.Run)) })
 	case !run.Durable:
 		return errNotDurable
 	}
@@ -301,7 +315,7 @@ func (r *runRepair) resolve(ctx context.Context, run *foundRun, how record.Resol
 
 	return r.apply(ctx, run, func() error {
 		for _, step := range steps {
-			if err := r.Resolve(ctx, run.ID, step, how, r.Reason); err != nil {
+			if err := r.narrowed(kindOfRecord(&run.Run)).Resolve(ctx, run.ID, step, how, r.Reason); err != nil {
 				return err
 			}
 		}

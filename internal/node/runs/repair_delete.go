@@ -148,7 +148,7 @@ func (d *deletion) tryDelete(ctx context.Context, id string, descendants descend
 	run, readErr := d.readRun(ctx, record.RunID(id))
 	o.State = string(run.State)
 	switch {
-	case errors.Is(readErr, fault.ErrUnknown), errors.Is(readErr, fault.ErrLeft):
+	case errors.Is(readErr, fault.ErrUnknown), errors.Is(readErr, fault.ErrLeft), errors.Is(readErr, fault.ErrConflict):
 		o.Err = readErr
 	case readErr != nil:
 	case !d.stillMatches(run) || !(record.Query{Events: d.Query.Events}).Matches(&run.Run):
@@ -233,9 +233,7 @@ func (g *Registry) serveDrop(ctx context.Context, _ cluster.NodeName, c *wire.Co
 			return false
 		}
 
-		if g.runs[f.run.ID()] == f.run {
-			delete(g.runs, f.run.ID())
-		}
+		g.remove(f.run)
 		g.bytes -= f.size
 		return true
 	})

@@ -77,19 +77,18 @@ func cutLifeAndText(b []byte) (life transport.ID, text string, ok bool) {
 	return transport.ID(binary.LittleEndian.Uint64(b)), string(b[8:]), true
 }
 
-// Has reports whether this node remembers a run, or has reserved its ID.
+// Has reports whether this node remembers a run that is not durable, or has reserved its ID.
 func (g *Registry) Has(id record.RunID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.runs[id] != nil || g.reserved[id] != nil
 }
 
-// Remembers reports whether this node has a run with an ID that is not durable. A durable one does not count, since the
-// node may drop it at any moment, even after its raiser has the result.
+// Remembers reports whether this node has a run with an ID that is not durable.
 func (g *Registry) Remembers(id record.RunID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.runs[id] != nil && g.runs[id].durable == nil
+	return g.runs[id] != nil
 }
 
 // Reserve returns when this node has the run with an ID, or may begin it. The caller must release the reservation.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -74,7 +75,7 @@ func TestIdempotencyKey_DiffersForOtherWork(t *testing.T) {
 
 				for _, durable := range []bool{false, true} {
 					child := nesting("child", true)
-					e := nesting(w.name, durable, child)
+					e := nesting(fmt.Sprint(w.name, durable), durable, child) // under one name, both would be the same work
 					n := start.Handling(keyOf[int](), e, child)
 					keys = append(keys, must.Result(t, must.Raise(t, n, e, "desk", distgear.ID("order"), distgear.Key(w.tenant)))...)
 				}
@@ -257,7 +258,8 @@ func TestRunID_TwoRunsUnderOneIDAreToldApart(t *testing.T) {
 			events = append(events, r.Event)
 		}
 		must.Equal(t, "listed runs", len(events), 2)
-		must.Equal(t, "the found run", must.FindRun(t, other, "hook").Event, "stored")
+		_, err := other.FindRun(t.Context(), "hook")
+		must.Fail(t, err, distgear.ErrConflict)
 	})
 }
 
