@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -272,6 +273,48 @@ func TestDurable_S16_Unwind(t *testing.T) {
 		w.net("one", map[string]int{"a": 0, "b": 0})
 		w.net("two", map[string]int{"c": 0})
 	})
+}
+
+// Release 0.5.0 undid a child beyond its pivots. An undo that it has begun there continues, as far as the pivot before.
+func TestDurable_S16_UnwindThatBeganPastAPivot(t *testing.T) {
+	for name, c := range map[string]struct {
+		pivots []string
+		state  record.RunState
+		first  int // the net effect of the first plan
+	}{
+		"one pivot":        {[]string{"two"}, record.RolledBack, 0},
+		"an earlier pivot": {[]string{"one", "two"}, record.OK, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			everywhere(t, func(w *world) {
+				pivot := func(p *runs.Plan) { p.Steps[0].Pivot = slices.Contains(c.pivots, p.Name) }
+				w.handler = func(ctx context.Context, r *runs.Run, h *runs.Host) ([]byte, error) {
+					if _, err := chain(ctx, r, h, "one", pivot, "a"); err != nil {
+						return nil, err
+					}
+					_, err := chain(ctx, r, h, "two", pivot, "b", "c")
+					return []byte("done"), err
+				}
+				w.idle = func() bool {
+					if !w.ended() || w.unwind {
+						return false
+					}
+
+					// An owner of that release began the undo of the last plan with this record.
+					var u journal.Unit
+					u.Add(&journal.Record{Kind: journal.Unwound, Plan: 1})
+					w.units = append(w.units, u.Bytes(w.clock().UnixNano()))
+					w.unwind, w.gave = true, nil
+					w.push(w.lease)
+					return true
+				}
+			}, func(w *world) {
+				w.wants(c.state, "done")
+				w.net("one", map[string]int{"a": c.first})
+				w.net("two", map[string]int{"b": 0, "c": 0})
+			})
+		})
+	}
 }
 
 // A step that is a durable event does not end with the node that it was raised at:
