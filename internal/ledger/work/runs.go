@@ -93,7 +93,7 @@ func (x *Executor) viewExtension(c *Call, t *task) (key []byte) {
 		extension = runlog.AppendLabelsField(nil, x.labelsOf(t))
 		extension = runlog.AppendLimitsView(extension, t.Key(), x.limitOf(t, c.Ledger))
 		extension = runlog.AppendPauseView(extension, x.pauseOf(t))
-		extension = appendViewKeys(extension, t, r)
+		extension = appendViewKeys(extension, t, r, c.Strict)
 	}
 	if r != nil {
 		if t.State == taskqueue.Ended {

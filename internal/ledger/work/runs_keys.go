@@ -187,15 +187,16 @@ func (x *Executor) reseal(c *Call) {
 	x.answer(c, nil)
 }
 
-// appendViewKeys appends the runlog.ViewKeys of a run to an extension. r may be nil.
-func appendViewKeys(extension []byte, t *task, r *runlog.Run) []byte {
+// appendViewKeys appends the runlog.ViewKeys of a run to an extension. r may be nil. strict says that
+// proto.LevelStrict applies.
+func appendViewKeys(extension []byte, t *task, r *runlog.Run, strict bool) []byte {
 	var sum uint64
 	if r != nil {
 		sum = r.Sum()
 	}
 
 	state := ""
-	if h := t.History(); len(h) > 0 && t.State == taskqueue.Ended && t.Cause == taskqueue.CauseReported {
+	if h := t.History(); len(h) > 0 && t.State == taskqueue.Ended && t.Cause == taskqueue.CauseReported && (strict || t.Labels() != "") {
 		if last := h[len(h)-1]; last.Outcome == t.Outcome && !last.Lost {
 			state = last.Message
 		}

@@ -46,6 +46,7 @@ type ViewKeys struct {
 	Sum  uint64         // see Run.Begin; hidden by the key of the input
 
 	// EndState is Entry.State of the run's end, which a reader without the key cannot take from the journal.
+	// Below feature level 12, only a run that needs a key has it.
 	EndState string
 
 	// These are set by the node that opens the view.
@@ -64,7 +65,7 @@ const (
 // AppendViewKeys appends the fields that View.ReadKeys reads to an extension. labels are those of the run's task.
 func AppendViewKeys(b []byte, labels string, sum uint64, endState string) []byte {
 	b = binenc.AppendUintField(b, tagSum, sum)
-	if labels != "" {
+	if labels != "" || endState != "" {
 		b = binenc.AppendField(binenc.AppendField(b, tagKeys, labels), tagEndState, endState)
 	}
 	return b

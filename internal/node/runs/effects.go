@@ -296,7 +296,7 @@ func (r *Run) describeEffects(e *runEnd) {
 		}
 	}
 
-	if !r.leavesNoEffects() {
+	if !r.leavesNoEffects() || r.hasUndoneNothing() {
 		text = scopeRollback(text)
 	}
 	standing := standingSteps(r.plansInOrder())

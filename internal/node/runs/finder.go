@@ -141,6 +141,9 @@ func recordFromView(id record.RunID, v runlog.View) (rec record.Run, err error) 
 
 	units, err := runlog.Units(v.Journal)
 	if err == nil && len(units) > 0 {
+		if record.RunState(v.EndState) == record.RolledBack {
+			rec.State = record.RolledBack
+		}
 		rec, err = recordFromUnits(rec, v.Input, units)
 	}
 	if err == nil {

@@ -145,12 +145,26 @@ func (r *Run) state() record.RunState {
 		return record.OK
 	case r.cancelled:
 		return record.Cancelled
-	case unwound && r.fullyRolledBack() && !r.hasWorkOutsidePlans():
+	case unwound && r.fullyRolledBack() && !r.hasWorkOutsidePlans() && !r.hasUndoneNothing():
 		return record.RolledBack
 	case ok:
 		return record.OK
 	}
 	return record.Failed
+}
+
+// hasUndoneNothing reports whether a plan of the run is still done as a whole, and no step of the run was undone. Such a
+// run is not called rolled back, although none of its steps needs an undo. It is called with mu held.
+func (r *Run) hasUndoneNothing() bool {
+	isDone := func(x runPlan) bool {
+		for i := range x.plan.Steps {
+			if x.drive.machine.State(i) != plan.Done {
+				return false
+			}
+		}
+		return len(x.plan.Steps) > 0
+	}
+	return len(stepsWithUndo(r.plans, plan.Undone)) == 0 && slices.ContainsFunc(r.plans, isDone)
 }
 
 // hasWorkOutsidePlans reports whether an ended run whose plans are all undone has left effects, as of an earlier round. A
@@ -204,8 +218,8 @@ func (d *drive) fillStepRecord(i int, rec *record.Step) {
 }
 
 // RecordFromJournal builds the record of a durable run by replaying its journal, without owning the
-// run. rec identifies the run. plans are the journal's plans, with policies that allow the attempts
-// that were made. Only Here, ReportError and Log of h are used.
+// run. rec identifies the run, and has the state that its owner has reported, if that is known. plans are the
+// journal's plans, with policies that allow the attempts that were made. Only Here, ReportError and Log of h are used.
 func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.History, plans []*Plan) (record.Run, error) {
 	r := &Run{
 		id:        rec.ID,
@@ -218,6 +232,16 @@ func RecordFromJournal(h *Host, rec record.Run, input []byte, past *journal.Hist
 	}
 	if err := r.replayJournal(plans); err != nil {
 		return rec, err
+	}
+
+	// The rollback of a run leaves no record in a plan that has nothing to undo, so it may have left none at all.
+	reported := rec.State == record.RolledBack
+	if r.end != nil && r.end.outcome == wire.Clean && (reported || r.durable.hasJournaledRollback()) {
+		for _, x := range r.plansAfterPivot() {
+			if (reported || x.plan.Rollback) && len(standingSteps([]runPlan{x})) == 0 {
+				x.drive.machine.Unwind(nil)
+			}
+		}
 	}
 	return r.recordLocked(true), nil
 }
@@ -244,15 +268,6 @@ func (r *Run) replayJournal(plans []*Plan) error {
 	}
 
 	r.end = endFromJournal(past)
-
-	// The rollback of a run leaves no record in a plan that has nothing to undo.
-	if r.end != nil && r.end.outcome == wire.Clean && r.durable.hasJournaledRollback() {
-		for _, x := range r.plansAfterPivot() {
-			if len(standingSteps([]runPlan{x})) == 0 {
-				x.drive.machine.Unwind(nil)
-			}
-		}
-	}
 	return nil
 }
 

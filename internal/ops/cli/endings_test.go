@@ -40,8 +40,14 @@ func TestEndings(t *testing.T) {
 		return keeper.Run(ctx, r, distgear.Any(), in)
 	}}
 
+	look := &distgear.Action[string, string]{Name: "look", Do: charge.Do}
+	looker := &distgear.Event[string, string]{Name: "looker", Durable: true, Rollback: true, On: func(ctx context.Context, r *distgear.Run, in string) (string, error) {
+		_, err := look.Run(ctx, r, distgear.Any(), in)
+		return "", errors.Join(err, errors.New("out of stock"))
+	}}
+
 	n := testcluster.New(t, geartest.Nodes{}).Here()
-	must.OK(t, n.Handle(charge, order, keeper, parent))
+	must.OK(t, n.Handle(charge, order, keeper, parent, look, looker))
 	s, err := gateway.Listen(n, "127.0.0.1:0", gateway.Config{})
 	must.OK(t, err)
 	served := make(chan error, 1)
@@ -96,4 +102,11 @@ func TestEndings(t *testing.T) {
 	run(command.OK, "has kept the effects of its steps 1/charge", "runs", "show", "p1")
 	run(command.OK, "not undone by parent: 1/keeper", "runs", "show", "p1")
 	run(command.OK, "p1 ", "runs", "list", "--state", "failed")
+
+	// This run calls no undo.
+	must.Raise(t, n, looker, "", distgear.ID("l1"))
+	becomes("l1", record.Failed)
+	run(command.OK, "failed", "runs", "show", "l1")
+	run(command.OK, "l1 ", "runs", "list", "--state", "failed")
+	run(command.OK, "1 rolled back", "doctor")
 }

@@ -345,6 +345,46 @@ func TestFailedRun_IsRolledBackAroundAStepWithoutAnUndo(t *testing.T) {
 	}, charge, look, soldOut, order)
 }
 
+func TestFailedRun_HasOneStateInItsRecordAndInLists(t *testing.T) {
+	var w world
+	charge, look := w.action("charge"), w.action("look")
+	look.Undo = nil
+	givingUp := func(context.Context, *distgear.Run, string) error { return errGivenUp }
+	clean := func(context.Context, *distgear.Run, string) error { return distgear.Clean(errGivenUp) }
+	inOnePlan := func(ctx context.Context, r *distgear.Run, in string) error {
+		p := distgear.Plan{Rollback: true}
+		soldOut.Step(&p, distgear.Any(), in, charge.Step(&p, distgear.Any(), in))
+		return r.Do(ctx, &p)
+	}
+
+	for name, c := range map[string]struct {
+		moves []move
+		want  record.RunState
+	}{
+		"no undo, and a step fails":      {[]move{running(look), running(soldOut)}, record.Failed},
+		"no undo, and the handler fails": {[]move{running(look), givingUp}, record.Failed},
+		"a plan without Rollback":        {[]move{withoutRollback(look), running(charge), clean}, record.Failed},
+		"nothing was done":               {[]move{running(soldOut)}, record.RolledBack},
+		"a plan has undone itself":       {[]move{running(look), inOnePlan}, record.RolledBack},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.InEachBubble(t, func(t *testing.T, start testcluster.Starter) {
+				order := rollingBack(sequence("order", c.moves...))
+				n := start.Handling(charge, look, soldOut, order)
+				_, err := must.Raise(t, n, order, "x", distgear.ID("o")).Wait(t.Context())
+				settle()
+
+				wantListedAs(t, n, "o", c.want)
+				for run, err := range n.SearchRuns(t.Context(), record.Query{}) {
+					must.OK(t, err)
+					must.Equal(t, "the state in the whole list", run.State, c.want)
+				}
+				must.Equal(t, "the error claims a rollback", strings.Contains(err.Error(), "rolled back"), c.want == record.RolledBack)
+			})
+		})
+	}
+}
+
 func TestCancel_EndsARunWhoseHandlerPanics(t *testing.T) {
 	for name, exit := range map[string]func(){"has panicked: boom": func() { panic("boom") }, "runtime.Goexit": runtime.Goexit} {
 		for _, rollback := range []bool{true, false} {
