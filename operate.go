@@ -94,7 +94,9 @@ func (n *Node) AdoptRun(ctx context.Context, id record.RunID) error {
 // their recorded results; if the new run is rolled back, it undoes them too.
 //
 // Kept steps that can be undone belong to the new run alone. A parked original then ends, and the original
-// cannot be retried, nor give such steps to a second fork. Fork or retry the new run instead.
+// cannot be retried, nor give such steps to a second fork. Fork or retry the new run instead. The steps
+// of a child count as steps of its ancestors too. If ForkRun fails after the original has ended, call it
+// again with the returned ID as option [ID].
 //
 // ForkRun returns [ErrInvalid], with the reason, if the run cannot be forked. It needs the
 // original, which is kept as [Event.Retain] and [Event.RetainFailed] say.

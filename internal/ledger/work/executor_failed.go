@@ -2,6 +2,7 @@ package work
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
@@ -27,6 +28,9 @@ func (x *Executor) retentionOf(t *task, r runlog.Retention) int64 {
 func (x *Executor) isUnattended(t *task) bool {
 	if !x.strict || !t.HasFailed() {
 		return false
+	}
+	if x.role == roleRuns && isTerminated(t) && strings.HasPrefix(t.Reason(), runlog.EndedForFork) {
+		return true // the fork may never be raised, and then only this run has the steps
 	}
 	return x.role != roleRuns || !isTerminated(t) && t.Ending().RunState() != string(record.Cancelled)
 }

@@ -54,6 +54,9 @@ func ParkedReason(stored string) string {
 // EffectsStand begins the reason of a run that is parked because it has failed with steps that were not undone.
 const EffectsStand = "the run has failed, and nothing has undone its steps"
 
+// EndedForFork begins the reason of a parked run that was terminated just before its fork was to be raised.
+const EndedForFork = "it has handed its steps over to its fork "
+
 // OutlastsAdoption reports whether the reason why a run is parked is one that only another program can remove: the
 // handler has returned before a recorded plan, or a value does not fit its type. An adoption may refuse such a signal.
 func OutlastsAdoption(reason string) bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/net/fault"
+	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/internal/node/runs/plan"
 	"github.com/distgear/distgear/record"
@@ -267,6 +268,10 @@ func (r *Run) keptAfterUndo(h *Host, chosen bool) ([]byte, error) {
 
 // KeptByChild is keptAfterUndo for a durable child, of which v is a view after its undo.
 func KeptByChild(h *Host, id string, v *runlog.View) ([]byte, error) {
+	if fork, steps := durable.SuccessorOf(v); fork != "" {
+		return fmt.Appendf(nil, "run %s has kept its effects, because its steps %s belong to its fork %s", id, steps, fork), nil
+	}
+
 	child, err := runFromView(id, v)
 	if err != nil {
 		return nil, err

@@ -92,8 +92,14 @@ func (r *runRepair) prepareRetry(ctx context.Context, run *foundRun, withParent 
 	if len(run.view.Summary) > 0 {
 		return nil, skip("it was undone after its end, or its journal is not kept")
 	}
-	if fork, steps := successorOf(&run.view); fork != "" {
-		return nil, skip(fmt.Sprintf("its steps %s belong to its fork %s: if that has failed, use `distgear runs retry %[2]s`", steps, fork))
+	if fork, steps := durable.SuccessorOf(&run.view); fork != "" {
+		advice := r.successorAdvice(ctx, string(run.ID), "STEP", fork, fmt.Sprintf("if that has failed, use `distgear runs retry %s`", fork))
+		return nil, skip(fmt.Sprintf("its steps %s belong to its fork %s: %s", steps, fork, advice))
+	}
+	if !withParent { // the check includes all descendants
+		if err := r.checkNoChildForked(ctx, run); err != nil {
+			return nil, err
+		}
 	}
 
 	t, err := r.cutFailure(run)

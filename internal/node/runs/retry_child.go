@@ -47,6 +47,20 @@ func (r *runRepair) checkLeftNothing(ctx context.Context, children []string) err
 	return nil
 }
 
+// checkNoChildForked returns a skip if a retry would find a descendant again that has handed steps over to a fork.
+func (r *runRepair) checkNoChildForked(ctx context.Context, run *foundRun) error {
+	ended, err := runFromView(runlog.OriginalID(string(run.ID)), &run.view)
+	if err != nil {
+		return skip(err.Error())
+	}
+
+	why, err := r.describeForkedChild(ctx, string(run.ID), append(standingSteps(ended.plans), skippedSteps(ended.plans)...))
+	if why != "" {
+		return skip(why)
+	}
+	return err
+}
+
 // standingIn is journal.Standing for a run in its first round.
 func standingIn(run *foundRun) (step string, children []string, err error) {
 	units, err := runlog.Units(run.view.Journal)

@@ -113,7 +113,7 @@ func (o *Outcome) MarkError(err error) error {
 // UndoRun undoes a run that is a step of a plan; key and input are those of the step's undo
 // command. It cancels the run unless it has ended, and then unwinds it. Calling it again finds
 // the same state, so a parent can be suspended meanwhile. UndoRun returns the view of the undone run, which is empty if
-// the run has never begun.
+// the run has never begun. It leaves a run as it is that has handed steps over to a fork.
 func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input []byte) (v runlog.View, _ error) {
 	u, err := wire.ParseUndo(input)
 	if err != nil {
@@ -122,6 +122,13 @@ func (c *Client) UndoRun(ctx context.Context, p Parent, kind, key string, input 
 
 	id, known := wire.DoKey(key), u.Outcome == wire.OK // known: the run has certainly begun
 	for _, what := range []uint64{Cancel, Unwind} {
+		if what == Unwind {
+			ended, err := c.readView(ctx, id, "")
+			if fork, _ := SuccessorOf(&ended); err != nil || fork != "" {
+				return ended, err
+			}
+		}
+
 		err := c.Operate(ctx, id, what, "")
 		switch {
 		case errors.Is(err, fault.ErrNoRun) && !known:

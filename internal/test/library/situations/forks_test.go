@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -127,6 +128,66 @@ func TestFork_OneOfConcurrentForksGetsTheSteps(t *testing.T) {
 		wg.Wait()
 		must.Equal(t, "forks", forks.Load(), 1)
 	})
+}
+
+func TestFork_WhoseCallerStopsCanBeCompleted(t *testing.T) {
+	const latency, command = 100 * time.Millisecond, "`distgear runs fork o ship --id f`"
+	halfDone := 0
+	for stopAfter := latency / 2; stopAfter < 18*latency; stopAfter += 2 * latency {
+		testcluster.Bubble(t, func(t *testing.T, network *testcluster.Network) {
+			var w world
+			charge, ship := w.action("charge"), shippingOnly("good")
+			order := sequence("order", fixed(running(charge)), running(ship))
+			hub := network.StartHub("hub", time.Minute, charge, ship, order)
+			operator := network.JoinHub(hub, "operator")
+			must.Raise(t, hub, order, "bad", distgear.ID("o"))
+			wantParkedFor(t, hub, "o")
+			must.FindRun(t, operator, "o")
+
+			network.Delay("operator", latency)
+			ctx, cancel := context.WithTimeout(t.Context(), stopAfter)
+			defer cancel()
+			_, err := operator.ForkRun(ctx, "o", "ship", "good", distgear.ID("f"))
+			settle()
+
+			if _, missing := hub.FindRun(t.Context(), "f"); missing != nil && must.FindRun(t, hub, "o").State != record.Parked {
+				halfDone++
+				if err == nil || !strings.Contains(err.Error(), command) {
+					t.Errorf("the fork's error does not name the command: %v", err)
+				}
+				wantListedAs(t, hub, "o", record.Failed)
+				if reason := must.FindRun(t, hub, "o").Error; !strings.Contains(reason, command) {
+					t.Errorf("the original does not name the command: %s", reason)
+				}
+				if err := hub.RetryRun(t.Context(), "o"); err == nil || strings.Contains(err.Error(), "runs retry f") {
+					t.Errorf("the retry of the original returned %v", err)
+				}
+			}
+
+			must.OK(t, forkAs(t, hub, "f", "o", "ship", "good"))
+			wantState(t, hub, "f", record.OK)
+			must.Fail(t, forkAs(t, hub, "g", "o", "ship", "good"), distgear.ErrInvalid, "its fork f")
+			w.want(t, "charge x")
+		})
+	}
+	if halfDone < 2 {
+		t.Errorf("only %d callers have stopped between the end of the original and the raise", halfDone)
+	}
+}
+
+// A parked run never expires, and its fork may not have been raised.
+func TestFork_LeavesAParkedOriginalUntilItIsDeleted(t *testing.T) {
+	var w world
+	charge, ship := w.action("charge"), shippingOnly("good")
+	order := sequence("order", fixed(running(charge)), running(ship))
+
+	inBubble(t, func(t *testing.T, n *distgear.Node) {
+		must.Raise(t, n, order, "bad", distgear.ID("o"))
+		wantParkedFor(t, n, "o")
+		must.OK(t, forkAs(t, n, "f", "o", "ship", "good"))
+		time.Sleep(8 * 24 * time.Hour)
+		wantListedAs(t, n, "o", record.Failed)
+	}, charge, ship, order)
 }
 
 func approving(ctx context.Context, r *distgear.Run, _ string) error {
