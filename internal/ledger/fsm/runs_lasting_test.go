@@ -139,3 +139,26 @@ func TestLastingRuns_ReplicasAgree(t *testing.T) {
 		}
 	})
 }
+
+// The node that retries a run may have read it before the hand-over.
+func TestHandOver_OutlastsLaterNotesAndRefusesARetry(t *testing.T) {
+	l := newStrictLedger(t)
+	note := func(id, verb string) {
+		l.do(proto.Op{Verb: proto.VerbTaskOperate, A: proto.RunNote, Key: []byte(id), Val: []byte(verb + "\x00text")})
+	}
+
+	for id, want := range map[string]machine.Code{"forked": machine.Refused, "plain": machine.OK} {
+		l.raise(id, "order", proto.SubmitGenerated)
+		l.end(id, taskqueue.Dirty)
+		if id == "forked" {
+			note(id, runlog.HandOverVerb)
+		}
+		for range 100 {
+			note(id, "fork")
+		}
+
+		if got := l.retry(id); got.Code != want {
+			t.Errorf("the retry of run %s is answered %+v, want %v", id, got, want)
+		}
+	}
+}

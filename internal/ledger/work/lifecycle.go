@@ -58,7 +58,7 @@ func (x *Executor) outcome(t *taskqueue.Task[string]) string {
 
 // reportStuck records and publishes that an undo of a run needs an operator.
 func (x *Executor) reportStuck(c *Call, t *taskqueue.Task[string], step string) {
-	x.ensureRun(t).Note(runlog.Note{At: c.Now, Verb: "stuck", Node: c.Ledger.Node(c.By), Text: step})
+	x.ensureRun(t).Note(runlog.Note{At: c.Now, Verb: "stuck", Node: c.Ledger.Node(c.By), Text: step}, c.Strict)
 	if c.Observed {
 		c.Ledger.Publish(&LifecycleEvent{At: c.Now, ID: t.ID, Event: t.Kind(), What: "stuck", Node: c.Ledger.Node(c.By), Step: step})
 	}
@@ -67,7 +67,7 @@ func (x *Executor) reportStuck(c *Call, t *taskqueue.Task[string], step string) 
 // addNote records what an operator did to a run.
 func (x *Executor) addNote(c *Call, t *taskqueue.Task[string], verb string, text []byte) {
 	by, _ := SplitOperator(&c.Op)
-	x.ensureRun(t).Note(runlog.Note{At: c.Now, Verb: verb, Node: c.Ledger.Node(c.By), By: string(by), Text: string(text)})
+	x.ensureRun(t).Note(runlog.Note{At: c.Now, Verb: verb, Node: c.Ledger.Node(c.By), By: string(by), Text: string(text)}, c.Strict)
 }
 
 // SplitOperator splits op.Val into the operator's name, its first op.B bytes, and the rest.

@@ -19,6 +19,9 @@ func (x *Executor) retryRun(c *Call, t *task) {
 	case t.State != taskqueue.Ended || t.Outcome == taskqueue.OK || t.Epoch != retrial.Epoch:
 		x.answer(c, taskqueue.ErrNotRetried)
 		return
+	case c.Strict && x.runOf(t).HasHandedOver(): // a fork may have come after the operator's node had checked
+		x.answer(c, taskqueue.ErrNotRetried)
+		return
 	case runlog.IsSuperseded(t.ID):
 		x.answer(c, x.retrySuperseded(c, t, &retrial))
 		return

@@ -43,7 +43,7 @@ func (x *Executor) restartRun(c *Call, t *task, r *runlog.Run, next *runlog.Rais
 
 	// Maybe no future has seen the failure.
 	if failure != "" {
-		r.Note(runlog.Note{At: c.Now, Verb: "raise", Text: "by a signal; the earlier run with this ID " + failure})
+		r.Note(runlog.Note{At: c.Now, Verb: "raise", Text: "by a signal; the earlier run with this ID " + failure}, c.Strict)
 	}
 }
 

@@ -27,21 +27,35 @@ const AcknowledgeVerb = "acknowledge"
 // AdoptRefused is the Text of such a note if the run was parked again.
 const AdoptRefused = "refused"
 
+// HandOverVerb is the Verb of the note by which a run hands steps over to a fork. Its Text is "FORK (STEPS)". The ledger
+// may shorten that, but not the ID.
+const HandOverVerb = "hand over to"
+
+// HandsOver reports whether the note has HandOverVerb.
+func (n Note) HandsOver() bool { return n.Verb == HandOverVerb }
+
 // maxNotes limits the notes of a run; the oldest are dropped.
 const maxNotes = 32
 
-// Note adds a note, with its strings shortened and copied.
-func (r *Run) Note(n Note) {
+// Note adds a note, with its strings shortened and copied. With keepsHandOver, the first hand-over is never dropped.
+func (r *Run) Note(n Note, keepsHandOver bool) {
 	for _, s := range []*string{&n.Verb, &n.Node, &n.By, &n.Text} {
 		*s = strings.Clone(taskqueue.ShortenMessage(*s))
 	}
 
 	m := r.ensureExtra()
 	if len(m.notes) == maxNotes {
-		m.notes = slices.Delete(m.notes, 0, 1)
+		oldest := 0
+		if keepsHandOver && m.notes[0].HandsOver() {
+			oldest = 1
+		}
+		m.notes = slices.Delete(m.notes, oldest, oldest+1)
 	}
 	m.notes = append(m.notes, n)
 }
+
+// HasHandedOver reports whether the run has handed steps over to a fork. r may be nil.
+func (r *Run) HasHandedOver() bool { return r != nil && slices.ContainsFunc(r.Notes(), Note.HandsOver) }
 
 // Notes returns the notes, oldest first.
 func (r *Run) Notes() []Note {

@@ -119,7 +119,7 @@ func TestRun_Snapshot(t *testing.T) {
 		func() { r.Cancel(); r.Adopt() },
 		func() { r.Begin(1<<63 | 5) },
 		func() { r.SetRaisedVersion(300) },
-		func() { r.Note(runlog.Note{At: 5, Verb: "cancel", Node: "n", By: "anna", Text: "why"}) },
+		func() { r.Note(runlog.Note{At: 5, Verb: "cancel", Node: "n", By: "anna", Text: "why"}, false) },
 		func() { r.End([]byte("summary"), []byte("in"), true) },
 		func() { r.Unwind() },
 	}
@@ -168,7 +168,7 @@ func FuzzParse(f *testing.F) {
 	_, _, _ = r.Signal("s", []byte("v"))
 	f.Add(r.AppendLease(nil))
 	f.Add(r.AppendBinary(nil))
-	r.Note(runlog.Note{At: 5, Verb: "cancel", By: "anna"})
+	r.Note(runlog.Note{At: 5, Verb: "cancel", By: "anna"}, false)
 	f.Add(r.AppendBinary(nil))
 	f.Add(append([]byte{extendedFlag, 0, 3, 99, 1, 7}, r.AppendBinary(nil)[2:]...)) // with an unknown field
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -14,7 +14,6 @@ import (
 	"github.com/distgear/distgear/internal/machine/runlog"
 	"github.com/distgear/distgear/internal/machine/taskqueue"
 	"github.com/distgear/distgear/internal/net/fault"
-	"github.com/distgear/distgear/internal/node/runs/durable"
 	"github.com/distgear/distgear/internal/node/runs/journal"
 	"github.com/distgear/distgear/internal/node/runs/plan"
 	"github.com/distgear/distgear/record"
@@ -380,7 +379,7 @@ func insertNotes(entries []record.Entry, notes []runlog.Note, at ledgerClock) []
 		}
 
 		last := e.At
-		follows := e.What == record.BeginStuck || n.Verb == "fork" || n.Verb == durable.HandOverVerb // follows an entry timed by the owner's clock
+		follows := e.What == record.BeginStuck || n.Verb == "fork" || n.HandsOver() // follows an entry timed by the owner's clock
 		if follows {
 			last = last.Add(noteClockLag)
 		}

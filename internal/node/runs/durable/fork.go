@@ -138,18 +138,14 @@ func isSameJSON(a, b []byte) bool {
 	return errFirst == nil && errSecond == nil && bytes.Equal(first, second)
 }
 
-// HandOverVerb is the verb of the note by which a run hands steps over to a fork. Its text is "FORK (STEPS)". The ledger
-// may shorten that, but not the ID.
-const HandOverVerb = "hand over to"
-
 // NoteSuccessor records that a run hands steps over to a fork. Only the first such note counts.
 func (c *Client) NoteSuccessor(ctx context.Context, id, fork, steps string) error {
-	return c.AddNote(ctx, id, HandOverVerb, fork+" ("+steps+")")
+	return c.AddNote(ctx, id, runlog.HandOverVerb, fork+" ("+steps+")")
 }
 
 // SuccessorOf returns the fork to which a run has handed its steps over, and their names, or empty strings.
 func SuccessorOf(v *runlog.View) (fork, steps string) {
-	if i := slices.IndexFunc(v.Notes, func(n runlog.Note) bool { return n.Verb == HandOverVerb }); i >= 0 {
+	if i := slices.IndexFunc(v.Notes, runlog.Note.HandsOver); i >= 0 {
 		fork, steps, _ = strings.Cut(v.Notes[i].Text, " ")
 	}
 	return fork, strings.Trim(steps, "()")
