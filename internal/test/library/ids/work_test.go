@@ -63,11 +63,11 @@ func TestIdempotencyKey_DiffersForOtherWork(t *testing.T) {
 		keysOfAll := func() (keys []string) {
 			for _, w := range []struct{ executor, name, tenant string }{{"a", "charge", "ann"}, {"b", "charge", "ann"}, {"a", "refund", "ann"}, {"a", "charge", "bob"}} {
 				n, a := start.Handling(), keyAction(w.name)
-				ex := executor.Config{Durable: true}.New(n, w.executor)
-				go func() { _ = ex.Work(context.Background(), 1, a) }() // until the node leaves
-				keys = append(keys, must.Result(t, submit(t, ex, a, 1, executor.ID("order"), executor.Key(w.tenant))))
+				stored := executor.Config{Durable: true}.New(n, w.executor)
+				go func() { _ = stored.Work(context.Background(), 1, a) }() // until the node leaves
+				keys = append(keys, must.Result(t, submit(t, stored, a, 1, executor.ID("order"), executor.Key(w.tenant))))
 
-				ex = working(t, n, executor.Config{}, a)
+				ex := working(t, n, executor.Config{}, a)
 				if w.executor == "b" {
 					continue
 				}
