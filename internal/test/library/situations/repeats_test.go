@@ -471,18 +471,18 @@ func TestRepeats_AnAdoptionMakesANewChangeOnce(t *testing.T) {
 }
 
 func TestRepeats_OtherWorkMayFollowASkippedChange(t *testing.T) {
-	t.Run("another action", func(t *testing.T) {
-		deployed(t, "submit:a wait", func(d *deploy) {
+	t.Run("other work", func(t *testing.T) {
+		deployed(t, "id:a wait", func(d *deploy) {
 			d.resume("wait verify:b")
-			d.wantEnd("r", "b", "charge a", "verify b")
+			d.wantEnd("r", "b", "a", "verify b")
 		})
 	})
-	t.Run("the same action, after one adoption", func(t *testing.T) {
-		deployed(t, "submit:a wait", func(d *deploy) {
-			d.resume("wait charge:b wait charge:c")
+	t.Run("the same event, after one adoption", func(t *testing.T) {
+		deployed(t, "id:a wait", func(d *deploy) {
+			d.resume("wait child:b wait child:c")
 			d.adopt("r", differs)
-			d.resume("wait charge:b wait charge:c")
-			d.wantEnd("r", "b c", "charge a", "charge b", "charge c")
+			d.resume("wait child:b wait child:c")
+			d.wantEnd("r", "b c", "a", "b", "c")
 		})
 	})
 }
