@@ -143,7 +143,11 @@ func (p *replay) handleStall() {
 func (p *replay) dependsOnOrder(missing []*journal.Call) bool {
 	past, survey := p.ds.past, p.ds.Survey
 	isInRace := func(c *journal.Call) bool { return c.Rival != "" } // only the replay keeps a wait with its race
-	isShared := func(c *journal.Call) bool { return c.IsWork() && !survey.ShowsKey(c) && past.IsSharedByTurns(c) }
+
+	// A shared step may have the same action as the call that shows the key, but it begins no turn.
+	isShared := func(c *journal.Call) bool {
+		return c.IsWork() && past.IsSharedByTurns(c) && !(survey.ShowsKey(c) && survey.BeginsTurn(c))
+	}
 	if p.order.isOutOfTurn || slices.ContainsFunc(missing, isInRace) || journal.HaveEqualWork(missing) {
 		return true
 	}

@@ -115,6 +115,56 @@ func TestReplay_NoTurnActsOnTheReadOfAnother(t *testing.T) {
 	}
 }
 
+// Each turn draws a number with the action that also gets its key. Two turns are recorded, and their order does not recur.
+func TestReplay_NoTurnGetsTheNumberOfAnother(t *testing.T) {
+	for _, goroutines := range []bool{false, true} {
+		t.Run(fmt.Sprint("goroutines=", goroutines), func(t *testing.T) {
+			var w world
+			var calls, numbers atomic.Int64
+			use := w.action("use")
+			draw := &distgear.Action[string, string]{Name: "draw", Do: func(_ context.Context, key string) (string, error) {
+				if key != "" {
+					return "", nil
+				}
+				return fmt.Sprint(numbers.Add(1)), nil
+			}}
+
+			e := flow(func(ctx context.Context, r *distgear.Run) (_ string, err error) {
+				turn := func(key string) error {
+					number, err := draw.Run(ctx, r, distgear.Any(), "")
+					if err = cmp.Or(err, lastOf(draw.Run(ctx, r, distgear.Any(), key)), r.Sleep(ctx, time.Hour)); err != nil {
+						return err
+					}
+					return lastOf(use.Run(ctx, r, distgear.Any(), key+number))
+				}
+
+				order := "abcd"
+				if call := calls.Add(1); call > 2 {
+					order = []string{"adcb", "bdac", "cdab", "bcad"}[call%4]
+				}
+				for key := range strings.SplitSeq(order, "") {
+					if goroutines {
+						inTurns(1, 0, func(int) { err = turn(key) })
+					} else {
+						err = turn(key)
+					}
+					if err != nil {
+						return "", err
+					}
+				}
+				return "", nil
+			})
+
+			inBubble(t, func(t *testing.T, n *distgear.Node) {
+				f := must.Raise(t, n, e, "")
+				time.Sleep(24 * time.Hour)
+				wantParked(t, n, f.ID(), "another shape")
+				w.want(t, "use a1")
+			}, e, draw, use)
+		})
+	}
+}
+
 // The turns share no step, so the run resumes after each of them.
 func TestReplay_LoopsWithDistinctStepsResume(t *testing.T) {
 	for name, c := range map[string]struct {
